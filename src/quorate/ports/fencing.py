@@ -21,6 +21,11 @@ class FenceAgentResult(LocalValue):
     status: int | None
     detail: str = ""
 
+    @property
+    def failure(self) -> str:
+        """Why the call has failed. Empty if its exit status is 0."""
+        return "" if self.status == 0 else self.detail or f"exit status {self.status}"
+
 
 class FenceAgents(Protocol):
     """Calls the fence agents that are installed on this machine."""

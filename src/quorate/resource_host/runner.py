@@ -18,6 +18,7 @@ import os
 import signal
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, assert_never
 
@@ -111,7 +112,7 @@ class ResourceHostRunner:
         self._addresses = AddressTable(settings.guard)
         self.process_observer = ProcessObserver()
         self.outages = OutageDetector()
-        self._watchdog_thread.periodic_calls += [self.outages.record_lease, self._addresses.refresh]
+        self._watchdog_thread.periodic_calls += [partial(self.outages.watch_lease, lease), self._addresses.refresh]
         self._requests = DaemonRequestForwarder(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )

@@ -92,6 +92,7 @@ def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) 
                 message.service_age_ms,
                 message.boot_id,
                 message.log,
+                *([message.pair_signal] if message.pair_signal else []),  # 1.x would drop a longer datagram
             ]
         case Acknowledgement():
             body += ["a", message.to.node, message.to.incarnation]
@@ -100,7 +101,8 @@ def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) 
 
 def _message_flags(message: Heartbeat) -> int:
     member = int(message.log_in_use) << 2 | int(message.log_led) << 3
-    return int(message.up) | int(message.acting) << 1 | member | int(message.suspended) << 6
+    lease = int(message.suspended) << 6 | int(message.keeps_running) << 8
+    return int(message.up) | int(message.acting) << 1 | member | lease
 
 
 def _flags(frame: Frame) -> int:
@@ -170,7 +172,8 @@ def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
         return Acknowledgement(sender, Peer(to_node, _text(to_incarnation)), epoch, _time(sent_at)), _log(seen_log), 0
     if kind != "h":
         raise ValueError(f"unknown kind {kind!r}")
-    serial, flags, heard, mutual, ended, released, age, boot, log = rest
+    serial, flags, heard, mutual, ended, released, age, boot, log, *optional = rest
+    (pair_signal,) = optional or ("",)
     _check_integers(serial, flags, released, age)
     heartbeat = Heartbeat(
         sender=sender,
@@ -189,6 +192,8 @@ def _decode_tail(end: bytes) -> tuple[Message, RaftLogPosition | None, int]:
         log_in_use=bool(flags & 4),
         log_led=bool(flags & 8),
         suspended=bool(flags & 64),
+        keeps_running=bool(flags & 256),
+        pair_signal=_text(pair_signal),
     )
     return heartbeat, _log(seen_log), flags >> 4
 

@@ -29,6 +29,9 @@ _CONTENT = struct.Struct("<QQdddd")
 _WORDS = struct.Struct("<7Q")
 """A slot's content as 64-bit words, followed by its checksum."""
 _SLOT_OFFSETS: Final = (64, 128)
+_GRANTED = struct.Struct("<d")
+_GRANTED_AT: Final = slice(_HEADER.size, _HEADER.size + _GRANTED.size)
+"""The end of the real lease of a node that keeps running. It is outside the slots, which hosts of 1.x must read."""
 _SALT: Final = 0x51554F5241544531  # an all-zero slot must not look valid
 
 
@@ -122,9 +125,19 @@ class LeaseWriter:
         self._kept = _kept_path(path)
 
     def write(
-        self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, stop_timeout_s: float = 0.0
+        self,
+        incarnation_hash: int,
+        lease_until_s: float,
+        *,
+        freezing_s: float = 0.0,
+        stop_timeout_s: float = 0.0,
+        granted_until_s: float = 0.0,
     ) -> None:
-        """Publish the lease's expiry time. A time in the past revokes the lease immediately."""
+        """Publish the lease's expiry time. A time in the past revokes the lease immediately.
+
+        `granted_until_s` is the end of the real lease, if the node keeps running beyond it (design §4, rule 18).
+        """
+        self._page[_GRANTED_AT] = _GRANTED.pack(granted_until_s)
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
     def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
@@ -166,6 +179,10 @@ class LeaseReader:
     def read(self) -> Lease:
         """Return the newest valid lease in the page, or NO_LEASE if none was ever written."""
         return _newest(self._page)[1]
+
+    def granted_until_s(self) -> float:
+        """Return the end of the lease that the cluster has granted. A node that keeps running publishes a later one."""
+        return float(_GRANTED.unpack(self._page[_GRANTED_AT])[0]) or self.read().lease_until_s
 
     def resumed_resources(self) -> frozenset[str]:
         """Return the ids of the resources that were frozen, not killed, when the lease last expired."""

@@ -89,6 +89,13 @@ class MemberProgress:
 
 
 @dataclass(frozen=True, slots=True)
+class SetPairSignal:
+    """Tells the sentinel what its heartbeats say to the other node of a fenced pair."""
+
+    signal: str
+
+
+@dataclass(frozen=True, slots=True)
 class ReloadHeartbeatKeys:
     """Tells the node's supervisor process that the heartbeat key file has changed."""
 
@@ -204,6 +211,7 @@ ToSentinel = (
     | SetPeerAddresses
     | SetHeartbeatTimings
     | MemberProgress
+    | SetPairSignal
     | ReloadHeartbeatKeys
     | RunProcess
     | RunHost
@@ -239,6 +247,8 @@ _TAGS_OF_1_X: Final[dict[type, str]] = {
     DaemonExiting: "ServiceEnds",
     ProcessListReport: "Processes",
 }
+_FIELDS_AFTER_1_X: Final = frozenset({"keeps_running", "peers_kept_running", "pair_signals"})
+"""These fields are sent only if they are set, because a process of 1.x rejects them."""
 
 
 def message_tag(kind: type) -> str:
@@ -260,7 +270,9 @@ def _fields(part: _Frozen) -> dict[str, object]:
 
     `dataclasses.asdict` is not used, because its deep copies took a fifth of this process's CPU time.
     """
-    fields = {name: getattr(part, name) for name in part.__slots__}
+    fields = {
+        name: getattr(part, name) for name in part.__slots__ if name not in _FIELDS_AFTER_1_X or getattr(part, name)
+    }
     if isinstance(part, SentinelReport):
         fields["heard"] = [*map(_text_of_heard, part.heard)]
     return fields
@@ -288,7 +300,7 @@ def decode(line: bytes) -> ToSentinel | ToDaemon:
         tag, raw = json.loads(line)
         if (kind := _KINDS.get(tag)) is None:
             raise ChannelProtocolError(f"unknown message {tag!r}")
-        if kind in _EXACT and set(raw) != set(kind.__slots__):
+        if kind in _EXACT and (set(raw) ^ set(kind.__slots__)) - _FIELDS_AFTER_1_X:
             raise ChannelProtocolError(f"the message {tag!r} has the fields of another release")
         if kind is SentinelReport:
             raw["heard"] = [*map(_heard, raw["heard"])]

@@ -19,7 +19,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import FenceDevice
-from quorate.model.cluster.membership import JoinRequest, MemberRecord, StopProof
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, PowerOffAttestation, StopProof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.security.secret import Secret
@@ -114,7 +114,7 @@ def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() 
     cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
     assert fence_targets(cluster.view, 1, leads=True) == (late,)
     assert fence_targets(cluster.view, 2, leads=False) == ()
-    (_, writes) = fence_success_transaction(cluster.view, late, "pdu", "now")
+    (_, writes) = fence_success_transaction(cluster.view, late, PowerOffAttestation(kind="fenced", by="pdu", at="now"))
     assert b'"proof":"fenced"' in writes[0].value
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     assert not still_needs_fencing(cluster.view, late)

@@ -17,6 +17,7 @@ from quorate.adapters.encryption import Keyring, generate_key
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.fencing.schedule import SELF_FENCE_GRACE_S
 from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -26,7 +27,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, Mem
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, WatchEvent
 from quorate.model.security.secret import fence_associated_data
-from quorate.node.tasks.cluster.fencing import SELF_FENCE_GRACE_S, FencingTask
+from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.ports.fencing import FenceAgentResult
 
 KEYS = generate_key()

@@ -249,6 +249,4 @@ def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> Fence
 
 
 def _result_text(result: FenceAgentResult, succeeded: str) -> str:
-    if result.status == 0:
-        return succeeded
-    return result.detail or f"exit status {result.status}"
+    return result.failure or succeeded

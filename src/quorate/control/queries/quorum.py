@@ -31,7 +31,13 @@ from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUOR
 from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 
-WSFC_QUORUM_MODEL_NUMBERS: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
+WSFC_QUORUM_MODEL_NUMBERS: Final = {
+    "node_majority": 1,
+    "node_and_disk_majority": 3,
+    "disk_only": 3,
+    "light_witness": 2,
+    "fenced_pair": 1,
+}
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
 STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_PROBLEM_CODES | {"light_witness_waits"}

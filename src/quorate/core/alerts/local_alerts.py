@@ -122,6 +122,8 @@ def describe_local_state(
         found.append("it hears all other nodes")
     if report.lease_until > now_s:
         return [*found, "it still has its lease, so its groups keep running"]
+    if report.keeps_running:
+        return [*found, "it keeps its groups running without a majority, but no restart or failover is possible"]
     frozen = sorted(view.group_name(group) for group in report.suspended or () if group in view.groups)
     found.append(
         "it has no lease, so it runs no group" + (f" (suspended: {_abbreviated_list(frozen)})" if frozen else "")

@@ -32,8 +32,8 @@ class AuthorityView:
         self.voters = voters
         self.pending_voters: frozenset[int] = frozenset()
         """Nodes whose etcd vote is being added or removed. Quorum calculations must hold either way."""
-        self.has_light_witness = False
-        """True if a light witness is configured: then any voter alone can become a majority (decision 0035)."""
+        self.has_tie_breaker = False
+        """True with a light witness or a fenced pair: then any voter alone can become a majority (decision 0035)."""
         self.position = StorePosition(0, 0)
         self.coordinator: Versioned[CoordinatorRecord] | None = None
         self.members: dict[int, Versioned[MemberRecord]] = {}
@@ -148,6 +148,12 @@ class AuthorityView:
         """Return the member records of the nodes that are recorded as up."""
         return {node: known for node, known in self.members.items() if known.record.state == "up"}
 
+    def awaiting_fencing(self) -> frozenset[int]:
+        """Return the suspected nodes that may keep running. They stay up until they are fenced or return (rule 18)."""
+        return frozenset(
+            node for node, one in self.members.items() if one.record.keeps_running and one.record.suspicion
+        )
+
     def reachable_peers(self, node: int) -> frozenset[int] | None:
         """Return the peers from which `node` receives heartbeats; None if it has not reported since it joined."""
         known, member = self.paths.get(node), self.members.get(node)
@@ -168,11 +174,11 @@ class AuthorityView:
     def is_needed_for_quorum(self, up: Iterable[int]) -> bool:
         """Return True if every etcd write needs the vote of one of the nodes `up` (design §4, rule 4).
 
-        With a file or object-store witness, `up` must contain all voters. A voter outside `up` could win the tie-break
+        With a tie-breaker, `up` must contain all voters. A voter outside `up` could win the tie-break
         and continue alone.
         """
         here = set(up)
-        if self.has_light_witness and (self.voters | self.pending_voters) - here:
+        if self.has_tie_breaker and (self.voters | self.pending_voters) - here:
             return False
         return self.blocks_majority(here)
 

@@ -13,6 +13,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.failure_detection import SUSPICION_BACKOFF_FACTOR
 from quorate.core.authority.forced_epoch import peers_on_older_timeline
+from quorate.core.authority.keep_running import may_run_without_lease
 from quorate.core.authority.messages import InDoubtTransaction, Peer
 from quorate.core.authority.step_context import (
     Outcome,
@@ -32,6 +33,8 @@ from quorate.model.records import CommitResult, Delete, Guard, KeyAbsent, KeyUnc
 
 class ClusterFormation:
     """State machine by which a starting node becomes coordinator if no live coordinator exists."""
+
+    _may_run_without_lease = staticmethod(may_run_without_lease)
 
     def __init__(self, now: float) -> None:
         self.quiet_since = now
@@ -180,6 +183,10 @@ class ClusterFormation:
         if not self._written_revision:
             self._record_or_adopt_suspicion(context, old)
             return
+        if self._may_run_without_lease(context, old.record):
+            self._wait_began_at = 0.0
+            return
+        self._wait_began_at = self._wait_began_at or context.now
         # Lease times can differ between nodes, so wait for the longest of all that are recorded as up (rule 17).
         due = self._wait_began_at + max(
             context.declaration_wait_s(known.record) for known in context.view.up().values()

@@ -26,7 +26,14 @@ class MembershipOperations(MutableState):
 
 
 def build_sentinel_order(
-    context: StepContext, duties: MembershipOperations, *, serial: int, up: bool, leads: bool, leaving: bool
+    context: StepContext,
+    duties: MembershipOperations,
+    *,
+    serial: int,
+    up: bool,
+    leads: bool,
+    leaving: bool,
+    keeps_running: bool,
 ) -> SentinelDesiredState:
     """Build the `SentinelDesiredState` message: the complete desired state for the process that enforces the lease.
 
@@ -76,6 +83,7 @@ def build_sentinel_order(
         end_all=leaving or _must_stop_all(context),
         lease_times=context.timings.lease_times,
         may_rest=_low_rate_peers(context, others) if up else (),
+        keeps_running=keeps_running,
     )
 
 

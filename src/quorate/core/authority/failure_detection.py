@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
+from quorate.core.authority.keep_running import may_run_without_lease
 from quorate.core.authority.messages import InDoubtTransaction, Peer
 from quorate.core.authority.step_context import (
     Outcome,
@@ -66,6 +67,8 @@ class Suspicion(MutableState):
     7)."""
     wait_began_at: float = 0.0
     """When the store confirmed that the suspicion is recorded; 0.0 if no suspicion is recorded."""
+    bounded_since: float | None = None
+    """Since when the peer's lease is known to limit its groups; None while it may keep running (rule 18)."""
     adopting: int = 0
     """Revision of another node's suspicion record that this node reuses; 0 if this node writes a new one."""
     declaration_sent: bool = False
@@ -76,6 +79,8 @@ class Suspicion(MutableState):
 
 class FailureDetector:
     """Suspects peers whose heartbeats are missing, waits for their leases to expire, and declares them down."""
+
+    _may_run_without_lease = staticmethod(may_run_without_lease)
 
     def __init__(self) -> None:
         self.by_peer: dict[Peer, Suspicion] = {}
@@ -219,9 +224,14 @@ class FailureDetector:
             else:
                 self._record_or_adopt(suspicion, known, context)
             return
+        if self._may_run_without_lease(context, known.record):
+            suspicion.bounded_since = None
+            return
+        if suspicion.bounded_since is None:
+            suspicion.bounded_since = context.now if known.record.keeps_running else 0.0
         # The peer requested its last renewal before the wait began. So after (L + G)(1 + ρ)/(1 − ρ), its lease has
         # expired and its resources are stopped or frozen, even with the worst clock drift (rule 7).
-        due = suspicion.wait_began_at + context.declaration_wait_s(known.record)
+        due = max(suspicion.wait_began_at, suspicion.bounded_since) + context.declaration_wait_s(known.record)
         if context.now < due:
             context.schedule(due)
             return
@@ -396,5 +406,5 @@ class FailureDetector:
         An earlier start is unsafe, because the peer can renew its lease through etcd until it is marked (design §4,
         rules 5 and 7).
         """
-        suspicion.wait_began_at = now
+        suspicion.wait_began_at, suspicion.bounded_since = now, None
         suspicion.written_revision = suspicion.adopting or result.position.revision

@@ -9,6 +9,8 @@ nodes take over.
 When the lease expires, the sentinel freezes the groups that allow freezing, and stops the others (self-fencing). A
 renewal thaws the frozen groups. If all groups have stopped instead, the sentinel tells the other nodes, which take over
 immediately. This node must then rejoin the cluster to get a new lease.
+
+If the node keeps running (rule 18), the sentinel extends the published expiry by itself, and nothing is stopped.
 """
 
 from __future__ import annotations
@@ -43,6 +45,8 @@ class PublishLeaseExpiry:
     until: float
     ending_s: float
     """Self-fencing time: seconds after `until` within which resources must stop."""
+    granted_until: float = 0.0
+    """The end of the real lease, if `until` is later because the node keeps running; otherwise 0.0."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +110,7 @@ class LeaseState:
     store_role_until: float
     acknowledged_at: tuple[tuple[Peer, float], ...]
     ending_s: float
+    kept_until: float = 0.0
 
 
 PHASES_WITH_RESOURCES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
@@ -124,6 +129,8 @@ class Lease:
         """The desired state from the daemon that is in effect. Its incarnation changes only after the old one ended."""
         self.lease_until = 0.0
         """When the lease expires; 0.0 if none was granted yet. It only increases, until the lease is revoked."""
+        self.kept_until = 0.0
+        """Until when resources may run without a lease (design §4, rule 18). It gives no other right."""
         self.ending_s = timings.ending_s
         """Self-fencing time: seconds after `lease_until` within which resources must stop."""
         self.limits: SuspendLimitsByGroup | None = None
@@ -182,9 +189,18 @@ class Lease:
         """True if this node cannot get a lease until it rejoins the cluster (design §4, rule 10)."""
         return self.phase in NON_RENEWABLE_PHASES
 
+    @property
+    def run_until(self) -> float:
+        """The expiry time that the resource hosts and the address guard enforce."""
+        return max(self.lease_until, self.kept_until)
+
+    def keeps_running(self, now: float) -> bool:
+        """Return True if resources may run beyond the end of the lease (design §4, rule 18)."""
+        return self.kept_until > self.lease_until and self.is_valid(now)
+
     def is_valid(self, now: float) -> bool:
-        """Return True if the lease is granted and unexpired at `now`, so that resources may run (design §4, rule 1)."""
-        return now < self.lease_until and self.phase is LeasePhase.GRANTED
+        """Return True if resources may run at `now` (design §4, rules 1 and 18)."""
+        return now < self.run_until and self.phase is LeasePhase.GRANTED
 
     def is_safe(self, now: float) -> bool:
         """Return True if the lease is valid, or if this node has no running resources that would need one."""
@@ -197,7 +213,7 @@ class Lease:
 
     @property
     def _freeze_by(self) -> float:
-        return self.lease_until + FREEZE_DEADLINE_FRACTION * self.ending_s
+        return self.run_until + FREEZE_DEADLINE_FRACTION * self.ending_s
 
     def acting(self, now: float) -> bool:
         """Return True if this node may act as coordinator at `now` (design §4, rule 4).
@@ -247,7 +263,7 @@ class Lease:
         if self.suspension is not None:
             due.append(self.suspension.deadline(self.limits or {}))
         elif self.phase is LeasePhase.GRANTED:
-            due.append(self.lease_until)
+            due.append(self._keep_at if self.order.keeps_running else self.run_until)
         return min(due, default=None)
 
     # ---------------------------------------------------------------- re-execution of the sentinel
@@ -264,12 +280,13 @@ class Lease:
             store_role_until=self._store_role_until,
             acknowledged_at=tuple(self._acknowledged_at.items()),
             ending_s=self.ending_s,
+            kept_until=self.kept_until,
         )
 
     def restore(self, state: LeaseState) -> None:
         """Restore the state from before the sentinel re-executed itself. No expiry time is extended."""
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
-        self.ended, self.released_epoch = state.ended, state.released_epoch
+        self.ended, self.released_epoch, self.kept_until = state.ended, state.released_epoch, state.kept_until
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
         self._calculated_for = None
 
@@ -292,7 +309,7 @@ class Lease:
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
         if order.incarnation != previous:
-            self.lease_until = 0.0
+            self.lease_until = self.kept_until = 0.0
             self._store_role_until = 0.0
             self._began_at = now
         if order.epoch != self.order.epoch:
@@ -424,8 +441,10 @@ class Lease:
         If the daemon hangs, this node resigns as coordinator, because it cannot fail groups over. Its groups stay up.
         """
         effects: list[LeaseEffect] = []
-        if self.phase is LeasePhase.GRANTED and now >= self.lease_until:
+        if self.phase is LeasePhase.GRANTED and now >= self.run_until:
             effects += self._expire(now)
+        elif self.phase is LeasePhase.GRANTED:
+            effects += self._keep_running(now)
         elif self.suspension is not None and now >= self.suspension.deadline(self.limits or {}):
             effects += self._enforce_suspend_limits(self.suspension, now)
         age = now - self._progress_at
@@ -457,8 +476,25 @@ class Lease:
         if resumes and not self._may_resume(until, now):
             return ()
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
-        moved = PublishLeaseExpiry(self.order.incarnation, until, self.ending_s)
-        return (moved, ThawGroups(until)) if resumes else (moved,)
+        return (self._publish(), ThawGroups(until)) if resumes else (self._publish(),)
+
+    def _publish(self) -> PublishLeaseExpiry:
+        granted_until = self.lease_until if self.kept_until > self.lease_until else 0.0
+        return PublishLeaseExpiry(self.order.incarnation, self.run_until, self.ending_s, granted_until)
+
+    @property
+    def _keep_at(self) -> float:
+        """The time at which a renewal is overdue. Waiting for the expiry would leave no room for a stall."""
+        return self.run_until - self.timings.with_lease(self.times).renew_margin_s
+
+    def _keep_running(self, now: float) -> tuple[LeaseEffect, ...]:
+        """Extend the published expiry by one lease. So a sentinel that hangs still stops its node's resources."""
+        if now >= self.lease_until:
+            self.lapsed_at = self.lease_until
+        if not self.order.keeps_running or now < self._keep_at:
+            return ()
+        self.kept_until, self.ending_s = now + self.times.lease_s, self.times.ending_s
+        return (self._publish(),)
 
     def _may_resume(self, until: float, now: float) -> bool:
         """Return True if freezing has finished, and the renewed lease leaves enough time to thaw the groups."""
@@ -469,7 +505,7 @@ class Lease:
 
         If it is too late to freeze, stop all groups. Frozen groups may resume later (design §4, rule 15).
         """
-        self.lapsed_at = self.lease_until
+        self.lapsed_at = self.lease_until = self.run_until
         if self.limits is not None and now < self._freeze_by:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
         if self.suspension is None:
@@ -494,5 +530,6 @@ class Lease:
 
     def _revoke(self, reason: str, now: float) -> tuple[LeaseEffect, ...]:
         self._ending, self.suspension = self.order.incarnation, None
-        self.lease_until = min(self.lease_until, now) if self.lease_until > 0.0 else now
+        self.lease_until = min(self.run_until, now) if self.lease_until > 0.0 else now
+        self.kept_until = 0.0
         return (StopAllResources(self.order.incarnation, reason),)

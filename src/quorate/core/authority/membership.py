@@ -18,6 +18,7 @@ from quorate.core.authority.compose_order import MembershipOperations, build_sen
 from quorate.core.authority.coordinator_handover import PARTITION_TIMEOUT_FACTOR, CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.keep_running import KeepRunningSwitch
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.messages import Peer, RenewLease, SentinelDesiredState, SentinelReport
 from quorate.core.authority.renewal import renew_lease_via_store, renewal_from_response, update_cache_from_response
@@ -72,8 +73,9 @@ class Membership:
         handover: type[CoordinatorHandover] = CoordinatorHandover,
         suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
         lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster,
+        keep_running: type[KeepRunningSwitch] = KeepRunningSwitch,
     ) -> None:
-        """Initialize the state machine. The last six arguments let a caller substitute its component classes."""
+        """Initialize the state machine. The last seven arguments let a caller substitute its component classes."""
         self.node = node
         self.timings = timings
         """The configured lease and self-fencing times, and the slowest heartbeat timing with any peer."""
@@ -110,6 +112,9 @@ class Membership:
         self.single_node_lease = SingleNodeLease()
         self._new_lease_change = lease_change
         self._lease_change = lease_change(timings.lease_times)
+        self.should_keep_running = False
+        """True if the configuration wants this node's groups to keep running without a lease (design §4, rule 18)."""
+        self._keep_running = keep_running()
         self._order = SentinelDesiredState(serial=0)
         self._proved_at = 0.0
         """When an etcd response last renewed this node's lease."""
@@ -193,6 +198,7 @@ class Membership:
             self._lease_change.step(
                 context, self.single_node_lease.wanted(context, self.timings.lease_times), self._order
             )
+            self._keep_running.step(context, self._order, wanted=self.should_keep_running)
             context.timings = self.timings_in_use
             if is_coordinator:
                 self._step_as_coordinator(context, silent)
@@ -200,7 +206,15 @@ class Membership:
                 self._monitor_coordinator(context, silent)
         serial = self._order.serial
         leaving = self.leaving or self.is_giving_up
-        wanted = build_sentinel_order(context, self._tasks, serial=serial, up=up, leads=is_coordinator, leaving=leaving)
+        wanted = build_sentinel_order(
+            context,
+            self._tasks,
+            serial=serial,
+            up=up,
+            leads=is_coordinator,
+            leaving=leaving,
+            keeps_running=self._keep_running.in_use,
+        )
         order = self._order = self._order if wanted == self._order else replace(wanted, serial=serial + 1)
         self._tasks.suspicions.record_order(order.serial, context)
         self._tasks.admissions.record_order(order.serial, context)
@@ -224,6 +238,7 @@ class Membership:
         self._adopted = True
         self.incarnation = previous.incarnation
         self._order = previous
+        self._keep_running.in_use = previous.keeps_running
         self._lease_change.in_use = previous.lease_times or self._lease_change.in_use
         for unsettled in (*report.unsettled, *previous.unsettled):
             if unsettled.kind == "admission":
@@ -286,6 +301,7 @@ class Membership:
         self._stopped_at_s = context.stopped_at_s = self._stopped_at_s or self._lease_end(context)
         self.incarnation = self._new_incarnation()
         self._lease_change = self._new_lease_change(self.timings.lease_times)
+        self._keep_running = type(self._keep_running)()
         context.incarnation, context.timings = self.incarnation, self.timings
         previous, self._tasks = self._tasks, self._new_tasks(context.now)
         self._tasks.formation.unsettled = previous.formation.unsettled
@@ -407,6 +423,8 @@ class Membership:
                     return renewal
             case purposes.RecordLeaseTimes():
                 self._lease_change.handle_outcome(request, outcome, self.incarnation)
+            case purposes.RecordKeepsRunning():
+                self._keep_running.handle_outcome(request, outcome, self.incarnation, wanted=self.should_keep_running)
             case purposes.RequestJoin() | purposes.DeclareSelfDown() | purposes.TakeCoordinatorRole():
                 pass  # the next step finds the result in the view
         return None

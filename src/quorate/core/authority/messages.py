@@ -72,6 +72,8 @@ class SentinelDesiredState:
     """The lease and self-fencing times that this node's member record allows; None before the first join."""
     may_rest: tuple[Peer, ...] = ()
     """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator (decision 0268)."""
+    keeps_running: bool = False
+    """True if resources keep running after the lease expires. The member record must allow that (rule 18)."""
 
 
 class GroupSuspendLimit(NamedTuple):
@@ -133,6 +135,10 @@ class Heartbeat(NamedTuple):
     """True if the sender's etcd member follows a leader, and so is part of a majority."""
     suspended: bool = False
     """True if the sender has lost its lease, but keeps its incarnation and may resume its frozen groups (rule 15)."""
+    keeps_running: bool = False
+    """True if the groups of a `suspended` sender are not frozen, but keep running (rule 18)."""
+    pair_signal: str = ""
+    """What the sender tells the other node of a fenced pair (`core.quorum.fenced_pair`). Empty in other clusters."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,17 +209,29 @@ class SentinelReport:
     """The sentinel's last stall of half a lease or longer: when it ended, and how long it lasted."""
     suspended: tuple[str, ...] | None = None
     """The ids of the groups that are frozen; None if the node is not suspended (design §4, rule 15)."""
+    keeps_running: bool = False
+    """True if this node's resources may run beyond `lease_until` (design §4, rule 18)."""
+    peers_kept_running: tuple[int, ...] = ()
+    """The reachable nodes that run their groups without a lease."""
+    pair_signals: tuple[tuple[int, str], ...] = ()
+    """Each reachable node that has a `Heartbeat.pair_signal`, with that signal."""
+
+    @property
+    def runs_without_lease(self) -> bool:
+        """True if the lease has expired, and the resources keep running."""
+        return self.keeps_running and self.lease_until <= self.now
 
     @property
     def is_ending(self) -> bool:
         """True if the lease is permanently lost, and not all resources are confirmed stopped yet."""
-        return 0.0 < self.lease_until <= self.now and self.suspended is None and self.ended != self.incarnation
+        may_return = self.suspended is not None or self.keeps_running
+        return 0.0 < self.lease_until <= self.now and not may_return and self.ended != self.incarnation
 
     def stable_fields(self) -> tuple[object, ...]:
         """Return the fields that rarely change: all but the times and the Raft log positions."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
-            self.is_ending,
+            *(self.is_ending, self.runs_without_lease, self.peers_kept_running, self.pair_signals),
             *map(_STABLE_FIELDS, self.heard),
         )

@@ -29,6 +29,10 @@ class RecordLeaseTimes(LocalValue):
     """Identifies the etcd request that stores this node's lease duration and self-fencing time."""
 
 
+class RecordKeepsRunning(LocalValue):
+    """Identifies the etcd request that stores whether this node keeps running without a lease."""
+
+
 class TakeCoordinatorRole(LocalValue):
     """Identifies the etcd request that makes this node, or its chosen successor, the coordinator."""
 
@@ -83,6 +87,7 @@ MembershipPurpose = (
     | RenewLease
     | ClearSuspicion
     | RecordLeaseTimes
+    | RecordKeepsRunning
     | TakeCoordinatorRole
     | SuspectNode
     | DeclareDown

@@ -31,7 +31,11 @@ from quorate.model.base import replace
 from quorate.model.cluster.fabric_ranges import SHARED_ADDRESS_SPACE
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_node_prefix
-from quorate.model.quorum.configuration import MODELS_WITH_QUORUM_RESOURCE, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.configuration import (
+    MODELS_WITH_QUORUM_RESOURCE,
+    QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_MODELS,
+)
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
 from quorate.model.text.formatting import join_names
@@ -243,7 +247,7 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
     if spec.model in MODELS_WITH_QUORUM_RESOURCE and not spec.votes:
         return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
-    maximum = LIGHT_WITNESS_VOTER_COUNT if spec.model == "light_witness" else MAX_VOTERS
+    maximum = LIGHT_WITNESS_VOTER_COUNT if spec.model in TIE_BREAKER_MODELS else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]
     if able and len(voters) < maximum:
@@ -256,6 +260,8 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return f"solve the reported problem of {_names(view, able)}"
     if spec.model == "light_witness" and len(voters) == LIGHT_WITNESS_VOTER_COUNT:
         return "check that both nodes reach the light witness: quorate quorum show"
+    if spec.model == "fenced_pair":
+        return "a fenced pair needs two nodes with working fence devices. For details: quorate quorum show"
     return "add a node or a witness host: a cluster with three voters survives the loss of one"
 
 

@@ -40,3 +40,9 @@ def next_node_maintenance_end_s(view: ClusterView, wall_s: float) -> float | Non
     """Return the earliest wall-clock time at which a node's maintenance mode expires; None if none does."""
     kept = (known.record.maintenance for known in view.node_intents.values())
     return min((one.until_s for one in kept if one is not None and one.until_s > wall_s), default=None)
+
+
+def is_keep_running_maintenance(view: ClusterView, wall_s: float) -> bool:
+    """Return True during a maintenance of the cluster in which groups keep running without a majority."""
+    intent = view.cluster_intent.record if view.cluster_intent is not None else None
+    return bool(intent and intent.keep_running and intent.maintenance and not intent.maintenance.has_ended(wall_s))

@@ -16,11 +16,13 @@ from quorate.core.fencing.required_proof import groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory
+from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory, PowerOffTest
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 MAX_RECORDED_FENCE_ATTEMPTS: Final = 20
+POWER_OFF_TEST_TIMEOUT_S: Final = 900.0
+"""How long a node has to return after a power-off test. A large server needs 10 minutes to boot."""
 
 FenceLevel = tuple[FenceDevice, ...]
 
@@ -35,6 +37,44 @@ class FenceTarget(LocalValue):
 
 
 def fence_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
+    """Return the levels of devices whose success proves that the node is off.
+
+    If the node keeps running, no lease limits the damage of a wrong plug. So only proven levels count.
+    """
+    member = view.authority.members.get(node)
+    return proven_levels(view, node) if member and member.record.keeps_running else configured_levels(view, node)
+
+
+def proven_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
+    """Return the levels that have really powered the node off, with their current agents, parameters and plugs."""
+    proven = fence_history(view, node).proven_ms
+    return tuple(level for level in configured_levels(view, node) if level_fingerprint(level, node) in proven)
+
+
+def level_fingerprint(level: FenceLevel, node: int) -> str:
+    """Return a text that changes if the level could power off another machine, or only one of two power supplies."""
+    return " ".join(tested_form(device, node) for device in level)
+
+
+def level_name(level: FenceLevel) -> str:
+    """Return the names of a level's devices, such as `pdu-a and pdu-b`."""
+    return " and ".join(device.name for device in level)
+
+
+def fence_history(view: ClusterView, node: int) -> FenceHistory:
+    """Return the fencing attempts against a node, and the tests of its devices."""
+    known = view.fence_histories.get(node)
+    return known.record if known is not None else FenceHistory()
+
+
+def active_power_off_test(view: ClusterView, node: int, wall_s: float) -> PowerOffTest | None:
+    """Return the power-off test of this node that is in progress, or None."""
+    test = fence_history(view, node).test
+    is_active = test and test.state in {"requested", "running"} and abs(wall_s - test.at_s) < POWER_OFF_TEST_TIMEOUT_S
+    return test if is_active else None
+
+
+def configured_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
     """Return the devices that can fence the node, by level; empty if no device can.
 
     An untested device disables its whole level: the other devices of the level may cut only one power supply.
@@ -83,7 +123,10 @@ def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarg
         ):
             continue
         ours = suspicion.author == me and suspicion.epoch == view.authority.epoch
-        if (ours or leads) and fence_levels(view, node):
+        # If the author is lost as well, no wait would end the role of a coordinator that keeps running.
+        coordinator = view.authority.coordinator
+        blocks_all = known.record.keeps_running and coordinator is not None and coordinator.record.node == node
+        if (ours or leads or blocks_all) and fence_levels(view, node):
             found.append(FenceTarget(node, known.record.incarnation, suspicion.id))
     if leads:
         for node, known in sorted(view.authority.members.items()):
@@ -146,15 +189,15 @@ def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
 
 
 def fence_success_transaction(
-    view: ClusterView, target: FenceTarget, by: str, at: str
+    view: ClusterView, target: FenceTarget, attestation: PowerOffAttestation
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that records a successful fencing; empty if the node no longer needs fencing."""
     if not still_needs_fencing(view, target):
         return (), ()
     known = view.authority.members[target.node]
-    suspicion, attestation = known.record.suspicion, PowerOffAttestation(kind="fenced", by=by, at=at)
+    suspicion = known.record.suspicion
     if suspicion is None:
-        new_record = replace(known.record, proof="fenced", attestation=attestation)
+        new_record = replace(known.record, proof=attestation.kind, attestation=attestation)
     else:
         new_record = replace(known.record, suspicion=replace(suspicion, attestation=attestation))
     key = keys.member_key(target.node)
@@ -165,11 +208,18 @@ def fence_attempt_transaction(
     view: ClusterView, node: int, attempt: FenceAttempt
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that adds a fence attempt to the node's history."""
-    key, known = keys.fencing_history_key(node), view.fence_histories.get(node)
-    previous = known.record.attempts if known is not None else ()
-    made = FenceHistory(attempts=(*previous, attempt)[-MAX_RECORDED_FENCE_ATTEMPTS:])
-    before: Guard = unchanged_guard(key, known)
-    return (before, *view.authority.eviction_guards(node)), (Put(key, encode(made)),)
+    history = fence_history(view, node)
+    attempts = (*history.attempts, attempt)[-MAX_RECORDED_FENCE_ATTEMPTS:]
+    return fence_history_transaction(view, node, replace(history, attempts=attempts))
+
+
+def fence_history_transaction(
+    view: ClusterView, node: int, history: FenceHistory
+) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
+    """Return the transaction that replaces the node's fence history."""
+    key = keys.fencing_history_key(node)
+    before = unchanged_guard(key, view.fence_histories.get(node))
+    return (before, *view.authority.eviction_guards(node)), (Put(key, encode(history)),)
 
 
 def agent_parameters(

@@ -64,7 +64,7 @@ class LeaseExpiryTracker:
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
-        has_lapsed = report.lease_until == report.lapsed_at > 0.0
+        has_lapsed = report.lease_until == report.lapsed_at > 0.0 and not report.keeps_running
         if has_lapsed and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled = report.stalled_at >= report.lapsed_at
             is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)

@@ -17,6 +17,7 @@ from quorate.core.quorum.quorum_health import quorum_summary
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
+from quorate.model.quorum.configuration import TIE_BREAKER_MODELS
 from quorate.model.resources.workload import GroupSpec, Reason, should_group_be_online
 
 
@@ -60,7 +61,7 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
     Such a node must join despite its quarantine, because no node can join once quorum is lost.
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
-    has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_WITNESS_VOTER_COUNT)
+    has_room = model != "disk_only" and (model not in TIE_BREAKER_MODELS or len(voters) < LIGHT_WITNESS_VOTER_COUNT)
     return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_summary(view).needed
 
 

@@ -21,6 +21,7 @@ from quorate.core.view.reasons import node_label
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_node_prefix
+from quorate.model.quorum.configuration import TIE_BREAKER_MODELS
 from quorate.model.records import Guard, KeyUnchanged, Write, unchanged_guard
 
 
@@ -59,9 +60,11 @@ def vote_removal_obstacle(view: ClusterView, node: int) -> str:
                 f"without it only {here} of {len(left)} voters would be up, but {majority_size(len(left))} are needed"
             )
     others = (settled | pending) - {node}
-    # With a light witness, the other node can remove this vote only if the record allows it to continue alone.
-    needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1
+    # With a tie-breaker, the other node can remove this vote only if it may continue alone.
+    needs_record = view.quorum_spec.model in TIE_BREAKER_MODELS and node in settled and len(others) == 1
     if needs_record and not may_continue_alone(view, min(others)):
+        if view.quorum_spec.model == "fenced_pair":
+            return "the two nodes are not paired yet"
         why = light_witness_problem(view) or "its record does not allow that"
         return f"the light witness would not let {node_label(view, min(others))} continue alone: {why}"
     return ""

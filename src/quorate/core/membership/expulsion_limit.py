@@ -8,6 +8,7 @@ run resources.
 
 from __future__ import annotations
 
+from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.membership.quarantine import (
     CLOCK_SKEW_TOLERANCE_S,
     has_uncounted_failure,
@@ -55,5 +56,7 @@ def node_down_rate_limit(view: ClusterView, wall_s: float) -> NodeDownRateLimit 
 
 def remaining_expulsions(view: ClusterView, wall_s: float) -> int | None:
     """Return how many more nodes may be declared down now; None if there is no limit."""
+    if is_keep_running_maintenance(view, wall_s):
+        return 0
     found = node_down_rate_limit(view, wall_s)
     return found.remaining_expulsions if found is not None else None

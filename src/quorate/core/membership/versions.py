@@ -10,9 +10,12 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, error
 
+KEEP_RUNNING_LEVEL: Final = 5
+"""An older node would take over the groups of a node that keeps running without a lease."""
 PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("alert receiver", "alive_every_s"): 4,
     ("cluster", "type_defaults"): 4,
+    ("cluster", "without_majority"): KEEP_RUNNING_LEVEL,
     ("file_system", "disk_timeout_ms"): 4,
     ("postgresql", "verify_schedule"): 4,
     ("redis", "tls_certificate"): 4,

@@ -55,9 +55,9 @@ def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
 
 
 def possibly_down_nodes(view: ClusterView) -> frozenset[int]:
-    """Return the unreachable nodes that still count as up, because too many nodes were declared down recently."""
+    """Return the unreachable nodes that still count as up, because failover is suspended or waits for fencing."""
     if view.authority.expulsions_left != 0:
-        return frozenset()
+        return view.authority.awaiting_fencing()
     return frozenset(node for node, known in view.authority.up().items() if known.record.suspicion is not None)
 
 

@@ -178,4 +178,6 @@ def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
         return Reason(code="node_paused", node=node)
     if intent.maintenance is not None and not intent.maintenance.has_ended(wall_s):
         return Reason(code="node_in_maintenance", node=node, detail=intent.maintenance.author)
+    if known.record.keeps_running and known.record.suspicion is not None:
+        return Reason(code="node_unreachable", node=node)
     return None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
-from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
+from quorate.model.quorum.configuration import TIE_BREAKER_KINDS
 from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE
 
 
@@ -43,9 +43,11 @@ def is_witness_unused(view: ClusterView) -> bool:
 
 
 def may_continue_alone(view: ClusterView, node: int) -> bool:
-    """Return True if `node` reports that it reaches the witness and could win the tie-break if its peer failed."""
+    """Return True if `node` reports that it could win the tie-break if its peer failed."""
     status = view.quorum_status(node)
     known = view.nodes.get(node)
+    if view.quorum_spec.model == "fenced_pair":
+        return status is not None and status.may_continue
     allowed = (
         status is not None
         and status.reached
@@ -73,8 +75,10 @@ def is_witness_record_converged(view: ClusterView) -> bool:
 
     If the cluster is switching to another quorum model, return True once the witness is no longer configured.
     """
+    if view.quorum_spec.model == "fenced_pair":
+        return all(may_continue_alone(view, node) for node in view.authority.voters)
     if view.quorum_spec.model != "light_witness":
-        return view.quorum_spec.kind not in LIGHT_WITNESS_STORAGE_KINDS
+        return view.quorum_spec.kind not in TIE_BREAKER_KINDS
     voters = sorted(view.authority.voters & view.authority.up().keys())
     statuses = [status for node in voters if (status := view.quorum_status(node)) is not None]
     wanted = (

@@ -9,7 +9,11 @@ from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID
+from quorate.model.quorum.configuration import (
+    QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_KINDS,
+    TIE_BREAKER_MODELS,
+)
 
 QUORUM_RESOURCE_NAME = "quorum resource"
 WITNESS_HOST_NAME = "witness host"
@@ -29,8 +33,8 @@ def quorum_vote_obstacle(view: ClusterView) -> str:
     """
     if view.quorum_spec.kind == "witness":
         return _witness_vote_obstacle(view)
-    if view.quorum_spec.kind in LIGHT_WITNESS_STORAGE_KINDS:
-        return ""  # a light witness has no etcd member that could get a vote
+    if view.quorum_spec.kind in TIE_BREAKER_KINDS:
+        return ""  # a tie-breaker has no etcd member that could get a vote
     holder = view.quorum_holder()
     for node in sorted(view.authority.up()):
         name, status = node_label(view, node), view.quorum_status(node)
@@ -66,6 +70,8 @@ def quorum_storage_problem(view: ClusterView) -> str:
     """Return a message about a fault of the quorum storage or witness; an empty string if it works."""
     if view.quorum_spec.model == "light_witness":
         return light_witness_problem(view)
+    if view.quorum_spec.model == "fenced_pair":
+        return fenced_pair_problem(view)
     violation = quorum_vote_obstacle(view)
     if violation or view.quorum_spec.kind != "witness":
         return violation
@@ -114,7 +120,7 @@ def failure_tolerance_without(view: ClusterView, lost: frozenset[int]) -> int:
     """
     left = surviving_voters(view, lost)
     further = failure_tolerance(view.authority.voters, left)
-    lets = view.quorum_spec.model == "light_witness" and QUORUM_RESOURCE_VOTER_ID not in lost
+    lets = view.quorum_spec.model in TIE_BREAKER_MODELS and QUORUM_RESOURCE_VOTER_ID not in lost
     if further == 0 and lets and all(keeps_quorum_without(view, lost | {voter}) for voter in left):
         further = min(1, len(left) - 1)
     return further
@@ -146,6 +152,18 @@ def can_renew_without_store(view: ClusterView, up: Collection[int]) -> bool:
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
     """Return True if quorum survives the loss of the voters in `lost`, by majority or by a witness tie-break."""
     left = surviving_voters(view, lost)
-    return has_majority(view.authority.voters, left) or (
-        len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))
-    )
+    if len(left) != 1 or len(view.authority.voters) != 2:
+        return has_majority(view.authority.voters, left)
+    status = view.quorum_status(min(left))
+    return may_continue_alone(view, min(left)) and status is not None and status.reached
+
+
+def fenced_pair_problem(view: ClusterView) -> str:
+    """Return why a node of a fenced pair could not continue by itself if the other one failed; empty if both could."""
+    for node in sorted(view.authority.voters) if len(view.authority.voters) > 1 else ():
+        status = view.quorum_status(node)
+        if status is None or not status.may_continue:
+            return f"{node_label(view, node)} is not paired yet"
+        if not status.reached:
+            return f"{node_label(view, node)} cannot fence the other node: {status.problem}"
+    return ""

@@ -14,7 +14,11 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumModel
+from quorate.model.quorum.configuration import (
+    QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_MODELS,
+    QuorumModel,
+)
 
 MAX_VOTERS: Final = 7
 """The maximum number of voters in the cluster database.
@@ -189,7 +193,7 @@ def is_configured_to_vote(node: int, vote_state: VoteState) -> bool:
     match vote_state.model:
         case "disk_only":
             return not vote_state.quorum_votes
-        case "light_witness":
+        case "light_witness" | "fenced_pair":
             return node in _light_witness_voters(vote_state)
         case "node_majority" | "node_and_disk_majority":
             return not _loses_vote_for_odd_count(node, vote_state)
@@ -217,7 +221,7 @@ def may_become_voter(node: int, vote_state: VoteState) -> bool:
     The node must be up, and configured to vote. With a file or object-store witness, the cluster is limited to two
     voters, because a third could never be removed again.
     """
-    taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTER_COUNT and vote_state.model == "light_witness"
+    taken = len(_voters(vote_state) - {node}) >= LIGHT_WITNESS_VOTER_COUNT and vote_state.model in TIE_BREAKER_MODELS
     return vote_state.nodes[node].up and is_configured_to_vote(node, vote_state) and not taken
 
 
@@ -252,8 +256,8 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
     mine = next((member for member in vote_state.members if member.voter == QUORUM_RESOURCE_VOTER_ID), None)
     if vote_state.model == "node_majority":
         return _remove_quorum_resource(vote_state, mine)
-    if vote_state.model == "light_witness":
-        return None  # a light witness has no etcd member
+    if vote_state.model in TIE_BREAKER_MODELS:
+        return None  # a tie-breaker has no etcd member
     if mine is None:
         return _add_quorum_resource(vote_state)
     name = f"{mine.id:x}"
@@ -352,7 +356,7 @@ def _nodes_to_remove(vote_state: VoteState) -> frozenset[int]:
         return frozenset()  # the quorum resource must vote and run before the other votes are removed
     voters = _voters(vote_state)
     unwanted = {node for node in vote_state.nodes if not is_configured_to_vote(node, vote_state)}
-    if vote_state.dynamic and vote_state.model not in {"disk_only", "light_witness"}:
+    if vote_state.dynamic and vote_state.model not in {"disk_only", *TIE_BREAKER_MODELS}:
         dead = removable_voters(frozenset(voters), frozenset(_up(vote_state)))
         unwanted |= dead - {QUORUM_RESOURCE_VOTER_ID}
     return frozenset(unwanted)

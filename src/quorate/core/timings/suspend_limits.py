@@ -32,7 +32,8 @@ def suspend_obstacle(view: ClusterView, group: str) -> str:
 
 def with_node_liveness(view: ClusterView, node: int, report: SentinelReport) -> Observations:
     """Return the observations with the nodes that `report` shows as frozen, unreachable or without a lease."""
-    others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
+    kept = frozenset((*report.peers_kept_running, *([node] if report.runs_without_lease else [])))
+    others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent) - kept
     groups = set(report.suspended or ())
     if groups:  # a node also freezes its standby replicas
         groups = {group for group, known in view.assignments.items() if known.record.owner == node} & groups
@@ -43,7 +44,8 @@ def with_node_liveness(view: ClusterView, node: int, report: SentinelReport) -> 
     return replace(
         view.observed,
         suspended_nodes=suspended,
-        lapsed_nodes=suspended | _nodes_without_lease(view, node, report),
+        lapsed_nodes=suspended | (_nodes_without_lease(view, node, report) - kept),
+        kept_running_nodes=kept,
         silent_nodes=_unreachable_nodes(view, node, report),
         ending_nodes=_stuck_stopping_nodes(view, node, report),
         suspended_groups=frozenset(groups),
@@ -107,6 +109,8 @@ def _nodes_without_lease(view: ClusterView, node: int, report: SentinelReport) -
         known = [one for one in report.heard if one.peer.node == other]
         if heard := [one for one in known if not one.silent]:
             is_gone = not any(one.up and one.peer == peer_of(record) for one in heard)
+        elif record.keeps_running:
+            continue  # its groups may still serve
         else:
             is_gone = other in possibly_down_nodes(view) or (
                 not known and (has_restarted or record.suspicion is not None)

@@ -33,8 +33,8 @@ from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.monitoring.incident import Incident
 from quorate.model.monitoring.service_probes import ServiceProbesStatus
 from quorate.model.quorum.configuration import (
-    LIGHT_WITNESS_STORAGE_KINDS,
     QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_KINDS,
     ForcedQuorum,
     QuorumSpec,
     QuorumStorageStatus,
@@ -502,7 +502,7 @@ class ClusterView:
         votes[QUORUM_RESOURCE_VOTER_ID] = (quorum.votes, quorum.vote_pending)
         self.authority.voters = frozenset(voter for voter, (has, _) in votes.items() if has)
         self.authority.pending_voters = frozenset(voter for voter, (_, pending) in votes.items() if pending)
-        self.authority.has_light_witness = quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
+        self.authority.has_tie_breaker = quorum.kind in TIE_BREAKER_KINDS
 
     def _store_resource(self, resource: str, record: _Record) -> None:
         previous = self.resources.pop(resource, None)
@@ -623,6 +623,7 @@ class ClusterView:
             if (member_report := self.store_member_status(node)) and member_report.fails
         }
         up = (self.authority.up().keys() | self.observed.unadmitted_members & self.authority.joins.keys()) - failing
+        up -= self.authority.awaiting_fencing()
         quorum_report = self.quorum_member_report()
         if quorum_report is not None and quorum_report.runs:
             up.add(QUORUM_RESOURCE_VOTER_ID)

@@ -17,6 +17,8 @@ class Observations(LocalValue):
     """Nodes whose lease has expired but may return, and their frozen groups. From heartbeats; for display only."""
     lapsed_nodes: frozenset[int] = frozenset()
     """The suspended nodes, and the other nodes that have no lease although their records say up."""
+    kept_running_nodes: frozenset[int] = frozenset()
+    """Nodes that run their groups without a lease (design §4, rule 18). They are not in `lapsed_nodes`."""
     silent_nodes: frozenset[int] = frozenset()
     """Other nodes that are recorded as up, but whose heartbeats are missing. Safety does not depend on this."""
     stalled_daemons: tuple[int, ...] = ()

@@ -83,7 +83,25 @@ class FenceAttempt(Value, frozen=True, kw_only=True):
     detail: str = ""
 
 
+class PowerOffTest(Value, frozen=True, kw_only=True):
+    """A test in which one level of fence devices really powers a node off and on again."""
+
+    id: str
+    by: int
+    """The number of the node that calls the agents."""
+    level: str
+    """The fingerprint of the level (`core.fencing.targets.level_fingerprint`)."""
+    at_s: float
+    """The Unix time of the request."""
+    state: Literal["requested", "running", "passed", "failed"] = "requested"
+    problem: str = ""
+
+
 class FenceHistory(Value, frozen=True, kw_only=True):
-    """The most recent fencing attempts against one node, oldest first."""
+    """The most recent fencing attempts against one node, oldest first, and the tests of its devices."""
 
     attempts: tuple[FenceAttempt, ...] = ()
+    test: PowerOffTest | None = None
+    """The latest power-off test."""
+    proven_ms: dict[str, int] = {}
+    """How long each level needed in the power-off test that it has passed, by its fingerprint."""

@@ -89,6 +89,11 @@ class MemberRecord(Value, frozen=True, kw_only=True):
     """The longest lease on which this incarnation may rely (design §4, rule 17). 0 if the node is down."""
     ending_ms: int = 0
     """Maximum time that this incarnation may take to stop its resources after its lease expires."""
+    keeps_running: bool = False
+    """True if this incarnation may keep its groups running without a lease. Then waiting does not prove that they have
+    stopped (design §4, rule 18)."""
+    keeps_running_applied: bool = False
+    """True once the node's sentinel has applied `keeps_running`. Commands wait for it; safety does not depend on it."""
 
 
 class NodeFailureHistory(Value, frozen=True, kw_only=True):

@@ -167,6 +167,8 @@ class ClusterIntent(Value, frozen=True, kw_only=True):
     """The desired state of the whole cluster: whether it is in maintenance mode, or held back after a rebuild."""
 
     maintenance: Maintenance | None = None
+    keep_running: bool = False
+    """True if, during `maintenance`, all nodes keep their groups running without a majority, and none is fenced."""
     rebuild_hold: RebuildHold | None = None
 
 
@@ -200,6 +202,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     """The previous `profile`, until all etcd members have adopted the new one. Then both are equal
     (`core.timings.member_timings`)."""
     lease_ms: int = 0
+    without_majority: Literal["suspend", "keep_running"] = "suspend"
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""
     client_networks: dict[str, str] = {}

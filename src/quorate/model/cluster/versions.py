@@ -12,8 +12,8 @@ from quorate.model.base import Value
 from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 
 VERSION: Final = "1.1.0"
-PROTOCOL_RELEASE: Final = 4
-MIN_COMPATIBLE_RELEASE: Final = 3
+PROTOCOL_RELEASE: Final = 5
+MIN_COMPATIBLE_RELEASE: Final = 4
 
 
 class SoftwareInfo(Value, frozen=True, kw_only=True):

@@ -35,6 +35,8 @@ CLUSTER_PROPERTIES: Final = (
     cluster_property("quarantine_duration_s", "QuarantineDuration", "how long a node stays in quarantine", 0,
         UINT32_MAX,
         "s"),
+    cluster_property("without_majority", "",
+        "what a node does with its groups when it loses the majority; keep_running needs tested fence devices"),
     cluster_property("expulsion_limit", "", "nodes that may be declared down within expulsion_period_s; 0: no limit",
         0, 64),
     cluster_property("expulsion_period_s", "", "period in which nodes that were declared down are counted", 10, 86_400,

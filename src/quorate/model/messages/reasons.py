@@ -92,6 +92,10 @@ REASONS: Final[Messages] = {
         "the instance of {subject:GROUP} on {node} is still starting",
         cause="The group names GROUP in `needs_instance_of`. It starts there when that instance is online.",
     ),
+    "node_unreachable": Message(
+        "{node} is unreachable",
+        cause="The node may keep its groups running, so it counts as up until it is fenced. It gets no new groups.",
+    ),
     "not_ready": Message(
         "{node} is not ready for the group{because:[: FINDING]}",
         cause="A readiness check has failed there, or the resource host has not started. The node comes last, and "

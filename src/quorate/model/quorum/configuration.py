@@ -10,13 +10,18 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 
-QuorumModel = Literal["node_majority", "node_and_disk_majority", "disk_only", "light_witness"]
-"""The quorum models. With `light_witness`, two nodes vote, and the witness record says which may continue alone."""
-QuorumStorageKind = Literal["", "directory", "block_device", "witness", "share", "s3", "azure"]
+QuorumModel = Literal["node_majority", "node_and_disk_majority", "disk_only", "light_witness", "fenced_pair"]
+"""The quorum models. With `light_witness`, two nodes vote, and the witness record says which may continue alone. With
+`fenced_pair`, the node that has fenced the other one continues."""
+QuorumStorageKind = Literal["", "directory", "block_device", "witness", "share", "s3", "azure", "fence_devices"]
 """The kinds of quorum storage. `witness` is a witness host, which always runs the member of the quorum resource.
-`share`, `s3` and `azure` contain the record of a light witness."""
+`share`, `s3` and `azure` contain the record of a light witness. `fence_devices` is set while a node may act as one of a
+fenced pair."""
 
 LIGHT_WITNESS_STORAGE_KINDS: Final = frozenset[QuorumStorageKind]({"share", "s3", "azure"})
+TIE_BREAKER_KINDS: Final = LIGHT_WITNESS_STORAGE_KINDS | frozenset[QuorumStorageKind]({"fence_devices"})
+TIE_BREAKER_MODELS: Final = frozenset[QuorumModel]({"light_witness", "fenced_pair"})
+"""The models in which two nodes vote, and one of them can continue alone."""
 MODELS_WITH_QUORUM_RESOURCE: Final = frozenset[QuorumModel]({"node_and_disk_majority", "disk_only"})
 """The models in which the quorum resource has an etcd member."""
 
@@ -76,7 +81,12 @@ class QuorumStorageStatus(Value, frozen=True, kw_only=True):
     """For a light witness: the id of this node's own member, in hexadecimal. The id is set after the member has applied
     its vote."""
     stopped_using_witness: bool = False
-    """True if this node has durably recorded that the light witness was removed, and now ignores it."""
+    """True if this node has durably recorded that the tie-breaker was removed, and now ignores it."""
+    ticket: str = ""
+    peer_ticket: str = ""
+    """For a fenced pair: this node's ticket, and the peer's ticket to which it is bound. Empty if there is none."""
+    may_continue: bool = False
+    """For a fenced pair: true if this node has a paired ticket or the survivor record."""
     code: str = ""
     problem: str = ""
     """The reason why this node does not control the storage, if it should."""

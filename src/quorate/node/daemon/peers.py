@@ -9,6 +9,7 @@ from quorate.core.authority.forced_epoch import peers_on_older_timeline
 from quorate.core.network.discovery import network_metrics
 from quorate.core.quorum.recovery import nodes_with_etcd_leader
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.quorum.configuration import TIE_BREAKER_MODELS
 from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
 
@@ -85,6 +86,6 @@ class PeerEndpoints:
 
     def _has_member(self, spec: NodeSpec) -> bool:
         quorum = self._context.quorum_spec
-        light = quorum.model == "light_witness" and bool(spec.weight)  # the other node may have continued alone
+        light = quorum.model in TIE_BREAKER_MODELS and bool(spec.weight)  # the peer may have continued alone
         may_vote = bool(spec.votes) or spec.vote_pending or light or spec.node in self._working
         return may_vote and spec.node not in self._replaced

@@ -26,6 +26,7 @@ from quorate.model.quorum.configuration import (
     MODELS_WITH_QUORUM_RESOURCE,
     QUORUM_MEMBER_NAME,
     QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_MODELS,
     QuorumSpec,
 )
 from quorate.model.records import Delete, Guard, KeyUnchanged, Put, unchanged_guard
@@ -119,7 +120,7 @@ class VoterTask:
         """Collect the input of `votes.next_vote_step` from the cache and from etcd's member list."""
         view = self._context.view
         spec = view.quorum_spec
-        up = view.authority.up()
+        up = view.authority.up().keys() - view.authority.awaiting_fencing()
         holder = view.quorum_holder()
         storage_status = view.quorum_member_report()
         losing_vote = _nodes_losing_vote(view)
@@ -220,7 +221,7 @@ class VoterTask:
 
 
 def _nodes_losing_vote(view: ClusterView) -> set[int]:
-    if view.quorum_spec.model == "light_witness":
+    if view.quorum_spec.model in TIE_BREAKER_MODELS:
         return {node for node in view.nodes if should_give_up_vote(view, node)}
     return {node for node in view.nodes if must_remove_etcd_member(view, node) or should_drop_vote_on_stop(view, node)}
 

@@ -30,7 +30,7 @@ def light_witness_kind(spec: QuorumSpec) -> LightWitnessKind | None:
     match spec.kind:
         case "share" | "s3" | "azure":
             return spec.kind
-        case "" | "directory" | "block_device" | "witness":
+        case "" | "directory" | "block_device" | "witness" | "fence_devices":
             return None
 
 

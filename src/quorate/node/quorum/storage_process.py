@@ -249,7 +249,7 @@ class QuorumStorageProcess:
             self._lease = self._lease or LeaseReader(self._file_paths.lease_page)
         except (OSError, BadLeasePage):
             return 0.0
-        return self._lease.read().lease_until_s
+        return self._lease.granted_until_s()
 
     # ---------------------------------------------------------------- the storage
 

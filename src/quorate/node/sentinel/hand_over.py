@@ -109,6 +109,7 @@ def _encoded(state: HandOverState, key: bytes) -> dict[str, object]:
         "format": STATE_FORMAT_VERSION,
         "order": channel.encode(lease.order).decode(),
         "lease_until": lease.lease_until,
+        "kept_until": lease.kept_until,
         "ending_s": lease.ending_s,
         "ended": lease.ended,
         "released_epoch": lease.released_epoch,
@@ -176,6 +177,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> HeartbeatLoopState:
         lease=LeaseState(
             order=order,
             lease_until=float(raw["lease_until"]),
+            kept_until=float(raw.get("kept_until", 0.0)),
             ending_s=float(raw["ending_s"]),
             ended=str(raw["ended"]),
             released_epoch=int(raw["released_epoch"]),

@@ -6,7 +6,7 @@ commands to freeze or terminate resources. There is no I/O here, so the simulato
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -123,6 +123,7 @@ class SentinelLoop:
         """The log position of this node's etcd member."""
         self.log_in_use = False
         self.log_led = False
+        self.pair_signal = ""
         self.watchdog_s = 0.0
         """The watchdog's timeout while it is armed, otherwise 0. The caller sets it."""
         self._wanted_timings = (timings, self.paces)
@@ -456,6 +457,7 @@ class SentinelLoop:
         order, lease = self.lease.order, self.lease
         heard = self.links.heard(now)
         mutual = {peer.node for peer, beat in heard.items() if self.node in beat.heard}
+        runs_without_lease = now >= lease.lease_until and lease.keeps_running(now)
         return Heartbeat(
             sender=Peer(self.node, order.incarnation),
             epoch=order.epoch,
@@ -472,12 +474,14 @@ class SentinelLoop:
             log=self.log,
             log_in_use=self.log_in_use,
             log_led=self.log_led,
-            suspended=lease.suspension is not None,
+            suspended=lease.suspension is not None or runs_without_lease,
+            keeps_running=runs_without_lease,
+            pair_signal=self.pair_signal,
         )
 
     def _report(self, now: float, *, with_order: bool = False) -> None:
         self._reported_at = now
-        lease = self.lease
+        lease, heard = self.lease, self.links.heard(now)
         self._outputs.append(
             SentinelReport(
                 serial=lease.order.serial,
@@ -487,7 +491,7 @@ class SentinelLoop:
                 ended=lease.ended,
                 released_epoch=lease.released_epoch,
                 acting=lease.acting(now),
-                heard=_summarize_peers(self.links, self.lease, self.exchange, self.paces, now),
+                heard=_summarize_peers(heard, self.links, self.lease, self.exchange, self.paces, now),
                 silent=self.links.unreachable_peers(now),
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,
@@ -496,6 +500,9 @@ class SentinelLoop:
                 stalled_at=self._stall[0],
                 stalled_s=self._stall[1],
                 suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),
+                keeps_running=lease.keeps_running(now),
+                peers_kept_running=tuple(peer.node for peer, beat in heard.items() if beat.keeps_running),
+                pair_signals=tuple((peer.node, beat.pair_signal) for peer, beat in heard.items() if beat.pair_signal),
             )
         )
 
@@ -505,9 +512,13 @@ class SentinelLoop:
 
 
 def _summarize_peers(
-    links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
+    heard: Container[Peer],
+    links: PeerMonitor,
+    lease: Lease,
+    exchange: HeartbeatExchange,
+    paces: PeerTimings,
+    now: float,
 ) -> tuple[PeerObservation, ...]:
-    heard = links.heard(now)
     return tuple(
         PeerObservation(
             peer=beat.sender,

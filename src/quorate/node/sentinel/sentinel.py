@@ -339,6 +339,7 @@ class Sentinel:
                         until,
                         freezing_s=FREEZE_DEADLINE_FRACTION * ending_s if self._freezer else 0.0,
                         stop_timeout_s=KILL_DEADLINE_FRACTION * ending_s,
+                        granted_until_s=output.granted_until,
                     )
                     self._address_guard.renew(until)
                     self._watchdog.arm()  # a node gets its first lease right after its admission
@@ -407,6 +408,8 @@ class Sentinel:
                 self.loop.set_timings(timings, now, PeerTimings(timings.pace, by_node))
             case channel.MemberProgress(log=member_log, in_use=in_use, led=led):
                 self.loop.set_member_log(member_log, now, in_use=in_use, led=led)
+            case channel.SetPairSignal():
+                self.loop.pair_signal = message.signal
             case channel.ReloadHeartbeatKeys():
                 self._network.use_keys(self.file_paths.heartbeat_key.read_bytes())
             case _:

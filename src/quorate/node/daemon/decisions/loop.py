@@ -29,6 +29,7 @@ from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.lease_expiry import LeaseExpiryTracker
 from quorate.core.membership.admission_rules import nodes_barred_from_joining
 from quorate.core.membership.expulsion_limit import remaining_expulsions
+from quorate.core.membership.keep_running import should_keep_running
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
@@ -326,6 +327,7 @@ class DaemonStateMachine:
         self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
         self.view.observed = with_node_liveness(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
+        self.membership.should_keep_running = should_keep_running(self.view, self.node, self._wall_s())
         key_change = self.view.key_change
         self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
         step = self.membership.step(now, self.view.authority, report, busy)

@@ -14,17 +14,16 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from quorate.control.execution.secret_values import decrypt_secrets
+from quorate.control.execution.fence_agents import FenceCaller
+from quorate.core.fencing.schedule import FenceSchedule
 from quorate.core.fencing.targets import (
     FenceLevel,
     FenceTarget,
-    agent_parameters,
     fence_action,
     fence_attempt_transaction,
     fence_levels,
     fence_success_transaction,
-    fence_targets,
-    fencing_delay_s,
+    level_name,
     matches_fence_target,
     still_needs_fencing,
 )
@@ -32,21 +31,15 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode
 from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
-from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.ports.fencing import FenceAgentResult, FenceAgents
-from quorate.ports.secret_keys import DecryptionError, SecretKeys
+from quorate.ports.fencing import FenceAgents
+from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import CommitOutcomeUnknown, StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import in_thread
 
-FENCE_RETRY_INTERVAL_S: Final = 30.0
-SELF_FENCE_GRACE_S: Final = 25.0
-"""How long a node that still sends heartbeats may take to stop its resources before it is fenced.
-
-Most OCF agents declare a `stop` timeout of 20 s. Groups that fail over on lease expiry alone do not wait for this."""
 MAX_WRITE_ATTEMPTS: Final = 5
 
 
@@ -59,77 +52,59 @@ class FencingTask:
         self._context = context
         self._view = context.view
         self._store = context.store
-        self._agents = agents
-        self._secret_keys = secret_keys
+        self._caller = FenceCaller(agents, secret_keys)
         self._now = now
-        self._target_since: dict[FenceTarget, float] = {}
-        """For each node to be fenced, when this node first noticed that, in seconds since boot."""
-        self._started: set[FenceTarget] = set()
+        self._schedule = FenceSchedule(context.node, context.view)
+        self._called: set[FenceTarget] = set()
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
+        self.is_known_off: Callable[[FenceTarget], bool] = lambda _: False
+        """Returns True if a fenced pair has powered the target off already, and is about to record that."""
 
     async def run(self) -> None:
         """After each iteration of the daemon's main loop, start fencing the nodes that need it. Never returns.
 
         Cancelling this task also cancels the fencing in progress.
         """
-        self._started.clear()  # after an error of this task, all fencing begins again
+        context = self._context
+        self._schedule = FenceSchedule(context.node, context.view)  # after an error, all fencing begins again
         async with asyncio.TaskGroup() as tasks:
             while True:
-                self._started = {target for target in self._started if still_needs_fencing(self._view, target)}
-                for target in self._due():
-                    self._started.add(target)
-                    fencing = self._context.supervisor.run("fencing", partial(self.fence, target))
+                due = self._schedule.take_due(
+                    self._now(),
+                    context.wall_time_s(),
+                    context.timings,
+                    context.heard(),
+                    context.membership.awaited,
+                    leads=context.leads(),
+                )
+                for target in due:
+                    fencing = context.supervisor.run("fencing", partial(self.fence, target))
                     tasks.create_task(fencing, name=f"fencing of node {target.node}")
-                await self._context.stepped()
-
-    def _due(self) -> tuple[FenceTarget, ...]:
-        now, found = self._now(), fence_targets(self._view, self._context.node, leads=self._context.leads())
-        self._target_since = {target: self._target_since.get(target, now) for target in found}
-        return tuple(
-            target
-            for target, since in self._target_since.items()
-            if target not in self._started
-            and target.node not in self._context.membership.awaited
-            and now - since >= fencing_delay_s(self._view, target, self._context.timings)
-            and not self._has_restarted(target)
-            and (now - since >= SELF_FENCE_GRACE_S or not self._is_self_fencing(target))
-        )
-
-    def _is_self_fencing(self, target: FenceTarget) -> bool:
-        peer = (target.node, target.incarnation)
-        return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
-
-    def _has_restarted(self, target: FenceTarget) -> bool:
-        """Return True if the target node's heartbeats show that it has restarted since it was suspected."""
-        return any(
-            one.peer.node == target.node and one.peer.incarnation != target.incarnation and not one.silent
-            for one in self._context.heard()
-        )
+                await context.stepped()
 
     async def fence(self, target: FenceTarget) -> bool:
         """Fence the target node. Return True if all devices of one fencing level confirmed the power-off."""
-        done = await self._try_levels(target)
+        done = not self.is_known_off(target) and await self._try_levels(target)
         while self._unrecorded:
-            await self._record_attempt(*self._unrecorded.pop(0))
-        if not done and not target.suspicion:
-            await asyncio.sleep(FENCE_RETRY_INTERVAL_S)
-            self._started.discard(target)  # try again as long as a group waits for the proof
+            await record_fence_attempt(self._context, *self._unrecorded.pop(0))
+        if not done:
+            self._schedule.record_failure(target, self._now(), was_called=target in self._called)
+        self._called.discard(target)
         return done
 
     async def _try_levels(self, target: FenceTarget) -> bool:
         for level in fence_levels(self._view, target.node):
             if await self._try_level(target, level):
-                by = " and ".join(device.name for device in level)
+                by = level_name(level)
                 await self._record_fenced(target, by)
                 log.info("fencing", detail=f"node {node_name(self._view, target.node)} was fenced by {by}")
                 return True
             if not still_needs_fencing(self._view, target):
                 return False
         name = node_name(self._view, target.node)
+        is_bounded = target.suspicion and target.node not in self._view.authority.awaiting_fencing()
         rest = (
-            "the cluster waits until its lease has expired"
-            if target.suspicion
-            else "groups that require more proof than an expired lease must wait"
+            "the cluster waits until its lease has expired" if is_bounded else "groups that require fencing must wait"
         )
         log.info("fencing", detail=f"no fence device confirmed that {with_node_prefix(name)} is off; {rest}")
         return False
@@ -162,34 +137,19 @@ class FencingTask:
         return record is not None and matches_fence_target(record, target)
 
     async def _call(self, target: FenceTarget, device: FenceDevice, action: FenceAction) -> bool:
-        name = node_name(self._view, target.node)
-        at, began = self._context.wall_time(), self._now()
-        try:
-            secrets = await in_thread(decrypt_secrets, device, self._secret_keys)
-        except DecryptionError as problem:
-            result = FenceAgentResult(None, str(problem))
-        else:
-            inputs = agent_parameters(device, secrets, target.node, name, action)
-            result = await self._agents.call(device.agent, inputs, float(device.timeout_s))
-        succeeded = result.status == 0
-        attempt = FenceAttempt(
-            at=at,
-            device=device.name,
-            action=action,
-            succeeded=succeeded,
-            duration_ms=round((self._now() - began) * 1000),
-            by=self._context.node,
-            detail="" if succeeded else result.detail or f"exit status {result.status}",
-        )
-        if succeeded:  # the history is written later, after the proof
+        self._called.add(target)
+        node = target.node, node_name(self._view, target.node)
+        attempt = await attempt_fencing(self._context, self._caller, device, node, action, self._now)
+        if attempt.succeeded:  # the history is written later, after the proof
             self._unrecorded.append((target.node, attempt))
         else:
-            await self._record_attempt(target.node, attempt)
-        return succeeded
+            await record_fence_attempt(self._context, target.node, attempt)
+        return attempt.succeeded
 
     async def _record_fenced(self, target: FenceTarget, by: str) -> None:
         """Record that the node is powered off. Retry until the write succeeds, because failovers may wait for it."""
-        while (decided := fence_success_transaction(self._view, target, by, self._context.wall_time()))[1]:
+        attestation = PowerOffAttestation(kind="fenced", by=by, at=self._context.wall_time())
+        while (decided := fence_success_transaction(self._view, target, attestation))[1]:
             try:
                 if (await self._store.commit(*decided)).succeeded:
                     return
@@ -199,17 +159,38 @@ class FencingTask:
                 )
             await self._context.stepped()
 
-    async def _record_attempt(self, node: int, attempt: FenceAttempt) -> None:
-        for _ in range(MAX_WRITE_ATTEMPTS):
-            guards, writes = fence_attempt_transaction(self._view, node, attempt)
-            if not writes:
+
+async def attempt_fencing(
+    context: NodeContext,
+    caller: FenceCaller,
+    device: FenceDevice,
+    node: tuple[int, str],
+    action: str,
+    now: Callable[[], float] = boot_time_s,
+) -> FenceAttempt:
+    """Call a device for the node with this number and name, and return the entry for its history."""
+    at, began = context.wall_time(), now()
+    result = await caller.call(device, *node, action)
+    return FenceAttempt(
+        at=at,
+        device=device.name,
+        action=action,
+        succeeded=result.status == 0,
+        duration_ms=round((now() - began) * 1000),
+        by=context.node,
+        detail=result.failure,
+    )
+
+
+async def record_fence_attempt(context: NodeContext, node: int, attempt: FenceAttempt) -> None:
+    """Add an attempt to the node's fence history. Give up if the store does not respond."""
+    for _ in range(MAX_WRITE_ATTEMPTS):
+        try:
+            if (await context.store.commit(*fence_attempt_transaction(context.view, node, attempt))).succeeded:
                 return
-            try:
-                if (await self._store.commit(guards, writes)).succeeded:
-                    return
-            except CommitOutcomeUnknown:
-                pass
-            except StoreError as problem:
-                log.retry("fencing", detail=f"the result of a fence device could not be recorded: {problem}")
-                return
-            await self._context.stepped()
+        except CommitOutcomeUnknown:
+            pass
+        except StoreError as problem:
+            log.retry("fencing", detail=f"the result of a fence device could not be recorded: {problem}")
+            return
+        await context.stepped()
