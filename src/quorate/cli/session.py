@@ -53,11 +53,15 @@ class Session:
     timeout_s: float = 0.0
     wait_s: float | None = None
     """How long to wait for a change to take effect. None means not to wait."""
-    retry_for_s: float = 0.0
-    """For how many seconds a request is retried if the connection is lost."""
     warns_if_outdated: bool = False
     """True to warn if the responding node cannot reach the cluster database, so that its data is stale."""
     _cluster: Cluster | None = field(default=None, init=False)
+    _retry_for_s: float = field(default=0.0, init=False)
+
+    def retry_for(self, seconds: float) -> None:
+        """From now on, retry each request for this long if the connection is lost."""
+        self.close()  # an open client would keep its previous setting
+        self._cluster, self._retry_for_s = None, seconds
 
     @property
     def cluster(self) -> Cluster:
@@ -65,7 +69,9 @@ class Session:
         if self._cluster is None:
             if local_socket(self.endpoint) is not None:
                 wait_for_daemon(FilePaths.from_environment())
-            self._cluster = Cluster(find_endpoints(self.endpoint), retry_for_s=self.retry_for_s, on_outdated=self._warn)
+            self._cluster = Cluster(
+                find_endpoints(self.endpoint), retry_for_s=self._retry_for_s, on_outdated=self._warn
+            )
         return self._cluster
 
     @property

@@ -250,7 +250,7 @@ def upgrade(
         print_problem(problem)
     if is_dry_run:
         return _show_upgrade_plan(session, nodes, own_boot_id())
-    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
+    session.retry_for(DAEMON_RESTART_TIMEOUT_S)  # the responding daemon may be the one that is replaced
 
     def say(text: str) -> None:
         echo(text, err=True)

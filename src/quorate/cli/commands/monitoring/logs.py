@@ -49,7 +49,7 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     if runs:
         refuse_options("with --runs", "follow", "limit")
         return session.show(session.call(api.LIST_JOB_RUNS(name)))
-    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S if follow else 0.0
+    session.retry_for(DAEMON_RESTART_TIMEOUT_S if follow else 0.0)
     found = session.cluster.logs(name, limit=limit)
     if session.as_json and not follow:
         return session.print_json(found)

@@ -109,7 +109,8 @@ def add(
     Example:
       quorate node add root@n4
     """
-    session.retry_for_s, session.reason, session.timeout_s = RETRY_PERIOD_S, reason, timeout_s
+    session.retry_for(RETRY_PERIOD_S)
+    session.reason, session.timeout_s = reason, timeout_s
     machine = _NewMachine(session, host, SshSettings(ssh, sudo))
     if (name := machine.joined_as(node_name)) is None:
         name, problems = machine.check(node_name, replaces=False, is_forced=no_check)
@@ -152,7 +153,8 @@ def replace_node(
     Example:
       quorate node replace n3 root@new
     """
-    session.retry_for_s, session.reason, session.timeout_s = RETRY_PERIOD_S, reason, timeout_s
+    session.retry_for(RETRY_PERIOD_S)
+    session.reason, session.timeout_s = reason, timeout_s
     if host is None:
         refuse_options("without HOST", "ssh", "sudo", "no_check")
     machine = _NewMachine(session, host, SshSettings(ssh, sudo)) if host is not None else None

@@ -192,7 +192,7 @@ def upgrade(session: Session, name: str | None) -> None:
     Example:
       quorate node upgrade node2 --wait
     """
-    session.retry_for_s = DAEMON_RESTART_TIMEOUT_S  # the responding daemon may be the one that is replaced
+    session.retry_for(DAEMON_RESTART_TIMEOUT_S)  # the responding daemon may be the one that is replaced
     changed = session.change(api.UPGRADE_NODE(name or _local_node_name()))
     session.finish(changed, "upgraded", "is being upgraded; its groups run on")
 
