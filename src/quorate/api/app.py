@@ -17,7 +17,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.call import SINGLE_CHANGE_HANDLERS, ApiCall, NodeQuerier, ResponseT
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, STRANDED_PAIR_HANDLERS, ApiCall, NodeQuerier, ResponseT
 from quorate.api.caller_limits import CallerLimiter, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import (
@@ -161,11 +161,15 @@ def _make_endpoint(
                 return forwarded
         # Decode and encode large bodies in a thread. The event loop must not block: a stalled daemon is killed.
         large = route.max_body_bytes > MAX_BODY_BYTES
-        if large:
-            body = await in_thread(parse_body, data, route.input_type, is_large=True)
-        else:
-            body = parse_body(data, route.input_type)
+        body = (
+            await in_thread(parse_body, data, route.input_type, is_large=True)
+            if large
+            else parse_body(data, route.input_type)
+        )
         call = ApiCall(limited, caller, request.path_params, request.query_params, body, query_node)
+        if route.handler in STRANDED_PAIR_HANDLERS and context.stranded_pair() and "follow" not in call.query:
+            query = {name: value for name, value in call.query.items() if name != "change_id"}
+            call, checks_preview = replace(call, query=query), False  # both need the cluster database
         if route.handler in SINGLE_CHANGE_HANDLERS:
             call = replace(call, on_committed=departure.allow)  # the rest of the request only waits
 

@@ -308,3 +308,12 @@ def paged_handler(
         return await run_in_thread(lambda context: query(context, call.page), call.context)
 
     return handler
+
+
+STRANDED_PAIR_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
+
+
+def works_in_stranded_pair(handler: HandlerT) -> HandlerT:
+    """Mark a handler that a node of a fenced pair runs without the cluster database."""
+    STRANDED_PAIR_HANDLERS.add(handler)
+    return handler

@@ -41,9 +41,23 @@ from quorate.schema.drills import DrillList, NewDrill
 from quorate.schema.events import Event
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, NewFaultDomain
-from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
+from quorate.schema.fencing import (
+    FenceDeviceChange,
+    FenceDeviceList,
+    FenceDeviceView,
+    FenceTestResult,
+    NewFenceDevice,
+    PowerOffTestRequest,
+)
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetList, GroupSetRequest, GroupSetView
-from quorate.schema.groups import AdoptionRequest, MaintenanceRequest, MoveRequest, NewGroup, ReplicaActionRequest
+from quorate.schema.groups import (
+    AdoptionRequest,
+    ClusterMaintenanceRequest,
+    MaintenanceRequest,
+    MoveRequest,
+    NewGroup,
+    ReplicaActionRequest,
+)
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList, IncidentView, NewIncidentNote
 from quorate.schema.networks import HeartbeatPathMatrix
@@ -116,7 +130,7 @@ SHOW_CLUSTER: Final = read("/v1/cluster", ClusterStatus)
 CHANGE_CLUSTER: Final = change("PATCH", "/v1/cluster", Role.ADMINISTRATOR, PropertyChange)
 RESUME_FAILOVER: Final = change("POST", "/v1/cluster/resume-failover", Role.OPERATOR, NoInput)
 RECORD_UPDATE_PROGRESS: Final = change("POST", "/v1/cluster/rolling-update", Role.OPERATOR, UpdateProgressRequest)
-SET_CLUSTER_MAINTENANCE: Final = change("POST", "/v1/cluster/maintenance", Role.OPERATOR, MaintenanceRequest)
+SET_CLUSTER_MAINTENANCE: Final = change("POST", "/v1/cluster/maintenance", Role.OPERATOR, ClusterMaintenanceRequest)
 RENAME_CLUSTER: Final = change("POST", "/v1/cluster/rename", Role.ADMINISTRATOR, RenameRequest)
 SHOW_CERTIFICATE: Final = read("/v1/cluster/certificate", ClusterCertificateView)
 SET_CERTIFICATE: Final = change("PUT", "/v1/cluster/certificate", Role.ADMINISTRATOR, CustomCertificate)
@@ -283,6 +297,7 @@ SHOW_FENCE_DEVICE: Final = read("/v1/fence/{name}", FenceDeviceView)
 CHANGE_FENCE_DEVICE: Final = change("PATCH", "/v1/fence/{name}", Role.ADMINISTRATOR, FenceDeviceChange)
 DELETE_FENCE_DEVICE: Final = change("DELETE", "/v1/fence/{name}", Role.ADMINISTRATOR, NoInput)
 TEST_FENCE_DEVICE: Final = read("/v1/fence/{name}/test", FenceTestResult, role=Role.OPERATOR)
+TEST_POWER_OFF: Final = change("POST", "/v1/fence/{name}/power-off-test", Role.ADMINISTRATOR, PowerOffTestRequest)
 ACCEPT_FENCE_DEVICE: Final = post("/v1/fence/{name}/test", Role.OPERATOR, NoInput, FenceTestResult)
 
 # Monitoring

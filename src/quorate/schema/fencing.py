@@ -39,6 +39,13 @@ class FenceDeviceChange(Value, frozen=True, kw_only=True):
     """The properties to set. None resets one. `quorate config show fence_device` lists all."""
 
 
+class PowerOffTestRequest(Value, frozen=True, kw_only=True):
+    """The request to test a fence device by really powering a node off and on again."""
+
+    node: str
+    """The name of the node. It must be up, and run no group."""
+
+
 class FenceAttemptView(Value, frozen=True, kw_only=True):
     """One past attempt to fence a node: the call of the fence agent and its result."""
 
@@ -73,6 +80,8 @@ class FenceDeviceView(Value, frozen=True, kw_only=True):
     """The names of the secret parameters."""
     secrets_missing: tuple[str, ...] = ()
     """The names of secret parameters whose values are missing after a restore. An administrator must set them again."""
+    proven_for: tuple[str, ...] = ()
+    """The nodes that the device has powered off in a test, with its current agent, parameters and plug."""
     history: tuple[FenceAttemptView, ...] = ()
     """The most recent attempts to fence a node with this device, oldest first."""
     properties: dict[str, PropertyValue] = {}

@@ -57,6 +57,13 @@ class MaintenanceRequest(Value, frozen=True, kw_only=True):
     """The number of seconds after which the maintenance expires, or 0 if it must be ended manually."""
 
 
+class ClusterMaintenanceRequest(MaintenanceRequest, frozen=True, kw_only=True):
+    """The request to put the whole cluster into maintenance mode, or to take it out."""
+
+    keep_running: bool = False
+    """If true, groups keep running without a majority, and no node is fenced or declared down meanwhile."""
+
+
 class AdoptionRequest(Value, frozen=True, kw_only=True):
     """The request to make the replica on `node` authoritative, overwriting the data of all other replicas."""
 

@@ -17,7 +17,8 @@ class QuorumRequest(Value, frozen=True, kw_only=True):
 
     model: Annotated[str, one_of(*get_args(QuorumModel))] | None = None
     """Who votes: the nodes (`node_majority`), the nodes and the quorum resource (`node_and_disk_majority`), only the
-    quorum resource (`disk_only`), or two nodes with a `light_witness` as tie-breaker."""
+    quorum resource (`disk_only`), or two nodes with a `light_witness` or fence devices (`fenced_pair`) as tie-breaker.
+    """
     directory: str | None = None
     """The absolute path of a shared directory to use as quorum storage. Name at most one storage or witness."""
     device: str | None = None
@@ -62,12 +63,13 @@ class QuorumView(Value, frozen=True, kw_only=True):
     """The revision and the age of the data in this response."""
     model: QuorumModel
     """Who votes: the nodes (`node_majority`), the nodes and the quorum resource (`node_and_disk_majority`), only the
-    quorum resource (`disk_only`), or two nodes with a `light_witness` as tie-breaker."""
+    quorum resource (`disk_only`), or two nodes with a `light_witness` or fence devices (`fenced_pair`) as tie-breaker.
+    """
     type: int
     """The model as the number that WSFC uses: 1 node majority, 2 with a witness, 3 with quorum storage."""
     kind: QuorumStorageKind = ""
     """The kind of quorum storage. `witness` is a witness host. `share`, `s3` and `azure` keep the record of a light
-    witness. Empty if there is none."""
+    witness. `fence_devices` belongs to a fenced pair. Empty if there is none."""
     path: str = ""
     """The path, address or URL of the quorum storage or witness. Empty if there is none."""
     holder: str = ""

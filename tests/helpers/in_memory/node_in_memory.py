@@ -189,6 +189,9 @@ class NodeInMemory:
     def console_port(self) -> int:
         return 7404
 
+    def stranded_pair(self) -> None:
+        return None
+
     def vote_change_blocker(self) -> str:
         return self.delayed_votes
 

@@ -4,31 +4,33 @@ from __future__ import annotations
 
 from quorate.api.call import ApiCall, single_change_handler, until_committed
 from quorate.api.handlers.path_handlers import with_path_warning
-from quorate.control.cluster import certificate, fence_devices, users
+from quorate.control.cluster import certificate, fence_devices, power_off_test, users
 from quorate.control.cluster import properties as cluster
 from quorate.control.cluster import quorum as quorum_setting
 from quorate.control.cluster import stop_and_destroy as cluster_stop
 from quorate.control.cluster.fence_devices import record_device_test, run_device_test
-from quorate.control.execution import wait
+from quorate.control.execution import executor, wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.lookup import find_object
+from quorate.control.execution.lookup import find_node, find_object, find_or_refuse
 from quorate.control.execution.read_context import cache_freshness, freeze_context
-from quorate.control.groups import checkpoints, dependency_changes
+from quorate.control.groups import checkpoints, dependency_changes, maintenance
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import stale_data_problem
 from quorate.control.rules.quorum import witness_address_problems
-from quorate.core.fencing.targets import untested_devices
+from quorate.core.fencing.targets import fence_history, untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
+from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.common_properties import find_common_property
 from quorate.model.common_properties.cluster import CLUSTER_ADDRESS_PROPERTY, CLUSTER_PROPERTIES
 from quorate.model.kinds import FENCE_DEVICE
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS
 from quorate.model.security.users import Role
+from quorate.model.text.formatting import join_names
 from quorate.runtime.threads import in_thread
 from quorate.schema import objects as views
 from quorate.schema.api_operation import NoInput
@@ -36,7 +38,8 @@ from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
 from quorate.schema.cluster import CustomCertificate, DestroyRequest
 from quorate.schema.dependencies import DependencyResponse
-from quorate.schema.fencing import FenceTestResult, NewFenceDevice
+from quorate.schema.fencing import FenceTestResult, NewFenceDevice, PowerOffTestRequest
+from quorate.schema.groups import ClusterMaintenanceRequest
 from quorate.schema.incidents import IncidentList
 from quorate.schema.properties import PropertyList
 from quorate.schema.quorum import QuorumRequest, QuorumWhatIfResponse
@@ -58,7 +61,7 @@ async def who_am_i(call: ApiCall[NoInput]) -> views.WhoAmI:
         servers=users.server_key_hashes(call.context.view),
         authority=call.context.signer.node_ca() if known is not None else "",
         time_s=call.context.wall_time_s(),
-        lease_over=report is not None and report.lease_until <= report.now,
+        lease_over=report is not None and report.lease_until <= report.now and not report.keeps_running,
     )
 
 
@@ -129,6 +132,40 @@ async def set_quorum(call: ApiCall[QuorumRequest]) -> ChangeResponse:
         lambda view, change_context: quorum_setting.set_quorum(view, call.body, problems, change_context),
         lambda _, done: wait.until_quorum_settled(),  # noqa: ARG005
     )
+
+
+async def set_cluster_maintenance(call: ApiCall[ClusterMaintenanceRequest]) -> ChangeResponse:
+    """Start, extend or end the maintenance of the whole cluster.
+
+    With `keep_running`, the response waits until each node has applied it. If one does not, the change is taken back.
+    """
+    context, known = call.context, call.context.view.cluster_intent
+    previous = known.record if known is not None and call.committed is None else ClusterIntent()
+    done = await call.run_change(lambda view, at: maintenance.set_cluster_maintenance(view, call.body, at))
+    if not (call.body.on and call.body.keep_running) or not done.changed:
+        return done
+    timeout_s = 3 * context.timings.profile_lease_s
+    await wait.wait_for(
+        context, lambda view: "pending" if maintenance.nodes_not_kept_running(view) else "done", timeout_s
+    )
+    if not (late := maintenance.nodes_not_kept_running(context.view)):
+        return replace(done, outcome="done")
+    undo = executor.new_change_context(context, call.author, "")
+    await executor.execute(context, lambda view, at: maintenance.restore_cluster_maintenance(view, previous, at), undo)
+    return replace(done, outcome="failed", problems=(error("keep_running_not_applied", nodes=join_names(late)),))
+
+
+async def run_power_off_test(call: ApiCall[PowerOffTestRequest]) -> ChangeResponse:
+    """Power a node off and on with a fence device and the others of its level, to prove that they can fence it."""
+    done = await call.run_change(
+        lambda view, at: power_off_test.request_power_off_test(view, call.name, call.body, at),
+        lambda view, _: power_off_test.until_tested(find_or_refuse(find_node, view, call.body.node).node),
+    )
+    view = call.context.view
+    test = fence_history(view, find_or_refuse(find_node, view, call.body.node).node).test
+    if done.outcome != "failed" or test is None:
+        return done
+    return replace(done, problems=(error("power_off_test_failed", where="node", node=done.name, why=test.problem),))
 
 
 async def list_incidents(call: ApiCall[NoInput]) -> IncidentList:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Any
 
-from quorate.api.call import ApiCall, single_change_handler, target_node_number
+from quorate.api.call import ApiCall, single_change_handler, target_node_number, to_response, works_in_stranded_pair
 from quorate.api.handlers.readiness_handlers import check_targets
 from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
-from quorate.control.execution.change import ChangeResult
-from quorate.control.execution.context import Context
+from quorate.control.execution.change import ChangeResult, Transaction, with_audit
+from quorate.control.execution.context import Context, StrandedPair
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.groups.readiness import groups_to_drain
@@ -23,7 +24,8 @@ from quorate.control.queries import paths as path_views
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.problems import Refused
+from quorate.model.cluster.membership import PowerOffAttestation
+from quorate.model.problems import Refused, error, quote_name
 from quorate.runtime.threads import in_thread
 from quorate.schema import internal_api
 from quorate.schema.api_operation import NoInput
@@ -71,8 +73,35 @@ async def restart_node(call: ApiCall[NoInput]) -> ChangeResponse:
     return changed
 
 
+async def _continue_alone(call: ApiCall[Any], pair: StrandedPair, confirmed: str | None) -> ChangeResponse:
+    """Fence the peer without the cluster database, or accept the name `confirmed` as proof that it is off."""
+    peer, at = pair.peer, call.change_context()
+    problems = pair.obstacles(needs_device=confirmed is None)
+    if call.name.casefold() not in {peer.name.casefold(), str(peer.node)}:
+        problems.append(error("pair_other_node", where="node", given=quote_name(call.name), node=peer.name))
+    elif confirmed is not None and confirmed.casefold() != peer.name.casefold():
+        problems.append(error("name_differs", where="name", given=quote_name(confirmed), node=peer.name))
+    if problems:
+        raise Refused(problems)
+    result = ChangeResult(id=str(peer.node), name=peer.name, changed=not call.is_preview)
+    if call.is_preview:
+        return to_response(result, "preview")
+    proof = (
+        None if confirmed is None else PowerOffAttestation(kind="confirmed", by=at.author, at=at.at, reason=at.reason)
+    )
+    audit = with_audit(Transaction((), (), result), at, "confirm-off" if proof else "fence", "node")
+    if failures := await pair.continue_alone(proof, audit):
+        return replace(to_response(result, "failed"), problems=failures)
+    if call.wait_s is None:
+        return to_response(result, "accepted")
+    return to_response(result, await wait.wait_for(call.context, wait.until_node_stopped(peer.node), call.wait_s, 1))
+
+
+@works_in_stranded_pair
 async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeResponse:
     """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
+    if "change_id" not in call.query and (pair := call.context.stranded_pair()) is not None:
+        return await _continue_alone(call, pair, call.body.name)
     heard = _heard_nodes(call.context)
     return await call.run_change(
         lambda view, change_context: confirming.confirm_node_off(view, call.name, call.body, heard, change_context),
@@ -80,8 +109,11 @@ async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeRe
     )
 
 
+@works_in_stranded_pair
 async def fence_node(call: ApiCall[NoInput]) -> ChangeResponse:
     """Power off a node with its fence devices. Its groups fail over as after a power loss."""
+    if "change_id" not in call.query and (pair := call.context.stranded_pair()) is not None:
+        return await _continue_alone(call, pair, None)
     context = call.context
     node = find_or_refuse(find_node, context.view, call.name)
     is_repeated = call.committed is not None  # the machine may have rebooted since

@@ -11,7 +11,7 @@ from quorate.cli.session import Session, modifying_command, refuse_options
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.groups import MaintenanceRequest
+from quorate.schema.groups import ClusterMaintenanceRequest, MaintenanceRequest
 
 MESSAGE: Final = "in maintenance; the cluster does not start, restart or move groups automatically"
 RESOURCE_MESSAGE: Final = (
@@ -104,8 +104,13 @@ def node_maintenance(session: Session, name: str, for_s: int, off: bool) -> None
 @click.command("maintenance")
 @DURATION_OPTION
 @OFF_OPTION
+@click.option(
+    "--keep-running",
+    is_flag=True,
+    help="Keep all groups running even if the nodes lose contact, and fence no node. Use it for work on the network.",
+)
 @modifying_command
-def cluster_maintenance(session: Session, for_s: int, off: bool) -> None:
+def cluster_maintenance(session: Session, for_s: int, off: bool, keep_running: bool) -> None:
     r"""Begin or end maintenance of the whole cluster.
 
     During maintenance, the cluster does not start, restart or move any group, even if a node fails. Running resources
@@ -113,7 +118,13 @@ def cluster_maintenance(session: Session, for_s: int, off: bool) -> None:
 
     \b
     Examples:
-      quorate cluster maintenance --reason "new switch" --for 1h
+      quorate cluster maintenance --keep-running --reason "new switch" --for 1h
       quorate cluster maintenance --off
     """
-    set_maintenance(session, api.SET_CLUSTER_MAINTENANCE, "", for_s, off=off)
+    if off:
+        refuse_options("with --off", "for_s", "keep_running")
+    if keep_running:
+        session.wait_s = session.timeout_s
+    request = ClusterMaintenanceRequest(on=not off, for_s=for_s, keep_running=keep_running)
+    begun = "in maintenance; groups keep running without a majority, and none fails over" if keep_running else MESSAGE
+    session.finish(session.change(api.SET_CLUSTER_MAINTENANCE(body=request)), "maintenance has ended" if off else begun)

@@ -9,7 +9,14 @@ from quorate.client.modes import M, method
 from quorate.model.problems import Refused
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
-from quorate.schema.fencing import FenceDeviceChange, FenceDeviceList, FenceDeviceView, FenceTestResult, NewFenceDevice
+from quorate.schema.fencing import (
+    FenceDeviceChange,
+    FenceDeviceList,
+    FenceDeviceView,
+    FenceTestResult,
+    NewFenceDevice,
+    PowerOffTestRequest,
+)
 from quorate.schema.networks import HeartbeatPathMatrix
 from quorate.schema.objects import InterfaceView, NetworkView
 from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfResponse
@@ -103,6 +110,14 @@ class FenceDevices(Subject[M]):
     async def set(self, name: str, change: FenceDeviceChange, **options: Unpack[Options]) -> Pending[M]:
         """Change a fence device. What the change omits stays unchanged."""
         return await self._change(api.CHANGE_FENCE_DEVICE(name, body=change), options)
+
+    @method
+    async def test_power_off(self, name: str, node: str, **options: Unpack[Options]) -> Pending[M]:
+        """Really power a drained node off and on with this device, without asking for confirmation.
+
+        A fenced pair and `without_majority=keep_running` rely only on devices that have passed this test.
+        """
+        return await self._change(api.TEST_POWER_OFF(name, body=PowerOffTestRequest(node=node)), options)
 
     @method
     async def test(self, name: str, *, accept: bool = True) -> FenceTestResult:

@@ -12,7 +12,7 @@ from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import BatchRequest, ChangeResponse, Operation, PropertyChange, RenameRequest
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate, DestroyRequest
 from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest
-from quorate.schema.groups import MaintenanceRequest
+from quorate.schema.groups import ClusterMaintenanceRequest
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.schema.users import SignInLinkResponse
 from quorate.schema.validation import ValidationReport
@@ -101,13 +101,19 @@ class WholeCluster(Subject[M]):
         return await self._change(api.RENAME_CLUSTER(body=RenameRequest(name=new_name)), options)
 
     @method
-    async def maintenance(self, *, off: bool = False, for_s: int = 0, **options: Unpack[Options]) -> Pending[M]:
+    async def maintenance(
+        self, *, off: bool = False, for_s: int = 0, keep_running: bool = False, **options: Unpack[Options]
+    ) -> Pending[M]:
         """Begin maintenance, in which the cluster does not start, restart or move any group. `off` ends it.
 
         It expires after `for_s` seconds, or never if that is 0. Raise Refused if it begins without a `reason`.
+        With `keep_running`, groups keep running without a majority, and no node is fenced meanwhile.
         """
         return await self._change(
-            api.SET_CLUSTER_MAINTENANCE(body=MaintenanceRequest(on=not off, for_s=for_s)), options
+            api.SET_CLUSTER_MAINTENANCE(
+                body=ClusterMaintenanceRequest(on=not off, for_s=for_s, keep_running=keep_running)
+            ),
+            options,
         )
 
     @method

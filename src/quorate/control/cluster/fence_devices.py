@@ -22,7 +22,7 @@ from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
 from quorate.control.rules.fence_devices import parameter_problems
-from quorate.core.fencing.targets import agent_parameters, tested_form, untested_devices
+from quorate.core.fencing.targets import agent_parameters, proven_levels, tested_form, untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
@@ -152,6 +152,9 @@ def _device(view: ClusterView, device: FenceDevice) -> FenceDeviceView:
         parameters=device.parameters,
         secrets=tuple(sorted(device.secrets)),
         secrets_missing=tuple(sorted(name for name, secret in device.secrets.items() if secret.missing)),
+        proven_for=tuple(
+            node_name(view, n) for n in sorted(view.nodes) if any(device in one for one in proven_levels(view, n))
+        ),
         history=tuple(sorted(history, key=lambda attempt: attempt.at)),
     )
 

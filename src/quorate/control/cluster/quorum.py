@@ -39,6 +39,9 @@ def set_quorum(
         problems.append(error("quorum_storage_twice", where="storage"))
     if model == "node_majority" and kind:
         problems.append(error("quorum_storage_unused", where="storage"))
+    if model == "fenced_pair":
+        problems += [error("pair_with_storage", where="storage")] if kind else []
+        kind, path = "fence_devices", ""
     lower = previous.lower_priority_node
     if request.lower_priority_node is not None:
         node = (

@@ -10,12 +10,14 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Literal, Protocol
 
 from quorate.control.execution.access import Caller
+from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
 from quorate.model.cluster.enrolment import NodeCredentials
+from quorate.model.cluster.membership import PowerOffAttestation
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import QuorumStorageKind
@@ -43,6 +45,22 @@ class CacheChangeNotifier(Protocol):
 
     async def wait_for_change(self) -> None:
         """Wait until the cache next changes."""
+
+
+class StrandedPair(Protocol):
+    """A node of a fenced pair that has no cluster database until its peer is known to be off (decision 0471)."""
+
+    @property
+    def peer(self) -> NodeSpec:
+        """Return the other node."""
+
+    def obstacles(self, *, needs_device: bool) -> list[Problem]:
+        """Return why this node could not continue after fencing (`needs_device`), or after a confirmation."""
+
+    async def continue_alone(
+        self, confirmation: PowerOffAttestation | None, audit: Transaction[ChangeResult]
+    ) -> tuple[Problem, ...]:
+        """Accept the confirmation, or else fence the peer. Return the failures. `audit` is committed later."""
 
 
 class Context(ReadContext, Protocol):
@@ -113,6 +131,10 @@ class Context(ReadContext, Protocol):
     @property
     def request_readiness_check(self) -> Callable[[Collection[str]], float]:
         """Return the function that makes this node check groups by id, and returns `ReadinessStatus.requested_s`."""
+
+    @property
+    def stranded_pair(self) -> Callable[[], StrandedPair | None]:
+        """Return the function that says if this node is one of a fenced pair, and lacks the cluster database."""
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlResponse:
         """Send a type-specific operation to a resource on this node, and return the response."""

@@ -12,7 +12,8 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
 from quorate.control.local_time import format_local_time
-from quorate.core.failover.maintenance import find_maintenance
+from quorate.control.rules.keep_running import level_problems
+from quorate.core.failover.maintenance import find_maintenance, is_keep_running_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -23,7 +24,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import GroupSpec
-from quorate.schema.groups import MaintenanceRequest
+from quorate.schema.groups import ClusterMaintenanceRequest, MaintenanceRequest
 
 MAX_MAINTENANCE_DURATION_S = 366 * 86_400
 
@@ -61,20 +62,46 @@ def set_node_maintenance(
 
 
 def set_cluster_maintenance(
-    view: ClusterView, request: MaintenanceRequest, change_context: ChangeContext
+    view: ClusterView, request: ClusterMaintenanceRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of the whole cluster."""
     problems, known = validate_maintenance_request(request, change_context), view.cluster_intent
+    problems += level_problems(view, "--keep-running") if request.keep_running else []
+    # An extension without the option must not let the nodes be fenced in the middle of the work.
+    keep_running = request.on and (request.keep_running or is_keep_running_maintenance(view, change_context.at_s))
     if problems or view.cluster is None:
         raise Refused(problems)
     intent, wanted = known.record if known is not None else ClusterIntent(), _maintenance(request, change_context)
     cluster = view.cluster.record
-    done = ChangeResult(id=cluster.id, name=cluster.name, changed=wanted != intent.maintenance)
+    done = ChangeResult(
+        id=cluster.id, name=cluster.name, changed=(wanted, keep_running) != (intent.maintenance, intent.keep_running)
+    )
     if not done.changed:
         return no_change(done)
     guards = (unchanged_guard(keys.INTENT_CLUSTER, known),)
-    change = Transaction(guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted)),), done)
-    return with_audit(change, change_context, maintenance_verb(request), "cluster")
+    change = Transaction(
+        guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted, keep_running=keep_running)),), done
+    )
+    return with_audit(
+        change, change_context, maintenance_verb(request), "cluster", "--keep-running" if keep_running else ""
+    )
+
+
+def nodes_not_kept_running(view: ClusterView) -> list[str]:
+    """Return the names of the nodes that are up, and would still stop their groups without a majority."""
+    return [
+        node_name(view, n) for n, one in sorted(view.authority.up().items()) if not one.record.keeps_running_applied
+    ]
+
+
+def restore_cluster_maintenance(
+    view: ClusterView, previous: ClusterIntent, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Take a maintenance back that not all nodes have applied."""
+    intent = replace(previous, rebuild_hold=view.rebuild_hold)
+    guard, cluster = unchanged_guard(keys.INTENT_CLUSTER, view.cluster_intent), view.cluster_spec
+    change = Transaction((guard,), (put(keys.INTENT_CLUSTER, intent),), ChangeResult(id=cluster.id, name=cluster.name))
+    return with_audit(change, change_context, "end-maintenance", "cluster", "--keep-running has failed")
 
 
 def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> Maintenance | None:

@@ -164,6 +164,8 @@ def validate_join_request(
     problems += _name_problems(others, request.name) + _port_problems(view, request)
     problems += network_problems(others, cluster, request.networks)
     problems += _fabric_address(cluster, number, request)[1]
+    if view.quorum_spec.kind == "fence_devices" and len(others.nodes) >= 2:
+        problems.append(error("pair_is_full"))
     if len(others.nodes) >= MAX_NODES:
         problems.append(error("too_many_nodes", maximum=MAX_NODES))
     return problems

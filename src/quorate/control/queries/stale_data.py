@@ -21,7 +21,13 @@ CACHE_STALE_AFTER_S: Final = 3.0
 
 An etcd leader election and the restart of a watch take much less time."""
 STORE_OUTAGE_PROBLEM_CODES: Final = frozenset(
-    {"store_unresponsive", "store_unresponsive_and_lease_expired", "store_unread", "store_unread_and_no_lease"}
+    {
+        "store_unresponsive",
+        "store_unresponsive_and_lease_expired",
+        "store_unread",
+        "store_unread_and_no_lease",
+        "running_without_majority",
+    }
 )
 """The codes of all problems that `store_outage_problem` can return."""
 
@@ -113,7 +119,12 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
 
 
 def store_outage_problem(
-    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_STORE_OUTAGE_REMEDY
+    age_s: float,
+    *,
+    lease_over: bool,
+    has_responded: bool = True,
+    remedy: str = DEFAULT_STORE_OUTAGE_REMEDY,
+    keeps_running: bool = False,
 ) -> Problem | None:
     """Return an error if etcd has not responded for at least `CACHE_STALE_AFTER_S` seconds, else None.
 
@@ -122,6 +133,8 @@ def store_outage_problem(
     if has_responded and age_s < CACHE_STALE_AFTER_S:
         return None
     age = f"{age_s:.0f}"
+    if keeps_running:
+        return error("running_without_majority", where="store", age=age, steps=remedy)
     if has_responded and lease_over:
         return error("store_unresponsive_and_lease_expired", where="store", age=age, steps=remedy)
     if has_responded:

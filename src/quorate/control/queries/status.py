@@ -32,6 +32,7 @@ from quorate.control.queries.blocked_actions import (
 )
 from quorate.control.queries.failures import outage_problems, resource_failure_warnings
 from quorate.control.queries.heartbeats import heartbeat_interval_views
+from quorate.control.queries.keep_running import keep_running_problems
 from quorate.control.queries.networks import to_network_views
 from quorate.control.queries.objects import list_groups, list_nodes
 from quorate.control.queries.path_problems import admission_blocked_problem, heartbeat_path_problems
@@ -171,6 +172,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context) + rebuild_problems(view)
     found += suspended_failover_problems(context)
+    found += keep_running_problems(view, context.wall_time_s())
     found += stuck_node_problems(view) + stalled_daemon_problems(view) + missing_host_problems(view)
     found += misplaced_resource_warnings(view) + unmanaged_server_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
@@ -312,6 +314,9 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     spec = view.quorum_spec
     if view.forced is not None:
         return [forced_quorum_warning(view, view.forced.record)]
+    if spec.model == "fenced_pair":
+        why = quorum_storage_problem(view)
+        return [warning("fenced_pair_trouble", where="quorum", why=why)] if why else []
     light = spec.model == "light_witness"
     why = quorum_storage_problem(view) if spec.votes or light else quorum_vote_obstacle(view)
     if spec.model == "node_majority" or not why:

@@ -14,6 +14,7 @@ from quorate.control.rules.heartbeat_settings import (
     timing_problems,
     with_previous_timing_profile,
 )
+from quorate.control.rules.keep_running import fencing_gaps
 from quorate.control.rules.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
 from quorate.core.membership.versions import reported_software
@@ -22,7 +23,7 @@ from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.cluster.versions import VERSION
 from quorate.model.common_properties.type_defaults import type_default_problems
 from quorate.model.kinds import CLUSTER
-from quorate.model.problems import Problem, error
+from quorate.model.problems import Problem, Severity, error
 
 
 def _validate(_plan: Plan, spec: ClusterSpec) -> list[Problem]:
@@ -40,6 +41,9 @@ def _check(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> tuple[
 
 
 def _change(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> Iterator[Problem]:
+    if before is not None and before.without_majority != after.without_majority == "keep_running":
+        # A backup has no results of tests. Until a node's device has passed one, the node suspends its groups.
+        yield from fencing_gaps(plan.wanted, Severity.WARNING if plan.restores else Severity.ERROR)
     added = set(after.type_defaults) - set(before.type_defaults if before else ())
     for name in sorted({entry.rpartition(".")[0] for entry in added}) if not plan.restores else ():
         if plan.context.types.find(name) is None:

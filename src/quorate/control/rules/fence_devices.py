@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from quorate.control.rules.base import Plan, Rules
+from quorate.control.rules.keep_running import device_change_problems
 from quorate.core.view.reasons import node_name
 from quorate.model.cluster.fencing import (
     AGENTS_WITHOUT_POWER_OFF,
@@ -52,4 +53,9 @@ def parameter_problems(field: str, given: Mapping[str, str]) -> Iterator[Problem
             yield error("fence_value_form", where=where, parameter=quote_name(name))
 
 
-FENCE_DEVICE_RULES: Final = Rules(FENCE_DEVICE, _validate)
+FENCE_DEVICE_RULES: Final = Rules(
+    FENCE_DEVICE,
+    _validate,
+    change=lambda plan, before, _: device_change_problems(plan, before),
+    delete=device_change_problems,
+)

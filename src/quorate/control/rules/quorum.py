@@ -7,9 +7,11 @@ from typing import Final
 
 from quorate.control.rules.base import Plan, Rules
 from quorate.control.rules.disk_conflicts import disk_in_use_problems
+from quorate.control.rules.keep_running import fencing_gaps, level_problems
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
+from quorate.model.base import replace
 from quorate.model.kinds import QUORUM
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QuorumSpec, QuorumStorageKind
@@ -18,11 +20,36 @@ from quorate.model.text.formatting import pluralize
 
 def _check(plan: Plan, _before: QuorumSpec | None, after: QuorumSpec) -> list[Problem]:
     before = plan.view.quorum_spec
+    if after.model == "fenced_pair":
+        return _fenced_pair_problems(plan, before, after)
+    if before.kind == "fence_devices" and after.model != "node_majority":
+        return [error("pair_still_in_use", where="model")]
     kind = after.kind if (after.kind, after.path) != (before.kind, before.path) else ""
     problems = _storage_problems(before, after.model, kind, after.path)
     if kind == "block_device":
         problems += disk_in_use_problems(plan.view, plan.context.types, after.path, "storage")
     return problems + (_model_change_problems(plan.view, after.model) if after.model != before.model else [])
+
+
+def _fenced_pair_problems(plan: Plan, before: QuorumSpec, after: QuorumSpec) -> list[Problem]:
+    if before.model == after.model:
+        return []
+    view = plan.view
+    found = level_problems(view, "a fenced pair") + fencing_gaps(plan.wanted)
+    if before.kind not in {"", "fence_devices"}:
+        found.append(error("quorum_storage_in_use", where="storage", path=before.path))
+    if len(view.nodes) != LIGHT_WITNESS_VOTER_COUNT:
+        found.append(error("pair_not_two", where="model", count=len(view.nodes)))
+    elif absent := view.nodes.keys() - (view.voters_up() - view.authority.pending_voters):
+        found.append(error("pair_needs_both", where="model", nodes=_names(view, absent)))
+    return found
+
+
+def _derive(_context: object, before: QuorumSpec | None, after: QuorumSpec) -> QuorumSpec:
+    """Keep the kind of a fenced pair in a revert. Only the coordinator clears it, when no node has a ticket."""
+    if after.model == "fenced_pair" or (before is not None and before.kind == "fence_devices"):
+        return replace(after, kind="fence_devices", path="")
+    return after
 
 
 def _storage_problems(previous: QuorumSpec, model: str, kind: QuorumStorageKind, path: str) -> list[Problem]:
@@ -88,4 +115,4 @@ def _names(view: ClusterView, nodes: set[int]) -> str:
     return ", ".join(node_name(view, node) for node in sorted(nodes))
 
 
-QUORUM_RULES: Final = Rules(QUORUM, check=_check)
+QUORUM_RULES: Final = Rules(QUORUM, check=_check, derive=_derive)

@@ -23,6 +23,11 @@ class CheckEvaluator:
         self._good_since_s: float | None = None
         self._began_at_revision = 0
 
+    @property
+    def has_just_failed(self) -> bool:
+        """True if the last run has failed."""
+        return self._failures > 0
+
     def needs_recheck(self) -> bool:
         """Return True if the check should run again now: it passed here, but has since failed on another node."""
         passes = self._result is not None and self._result.state == "passed"

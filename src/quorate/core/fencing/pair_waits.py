@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.fencing.targets import fence_history, level_fingerprint, proven_levels
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.quorum.fenced_pair import FencePlan
+from quorate.model.cluster.fenced_pair import FencePlan
 from quorate.model.resources.workload import should_group_be_online
 
 FIRST_WAIT_S: Final = 3.0

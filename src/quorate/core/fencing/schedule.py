@@ -80,6 +80,8 @@ class FenceSchedule:
             return math.inf  # it has restarted
         authority = self._view.authority
         suspicion = authority.members[target.node].record.suspicion
+        if suspicion is not None and not suspicion.must_leave and any(one.up and not one.suspended for one in beats):
+            return math.inf  # it is back with a lease, and only its daemon has not cleared the suspicion yet
         if not leads and suspicion is not None and (suspicion.author, suspicion.epoch) != (self._node, authority.epoch):
             return FENCE_RETRY_INTERVAL_S  # the author goes first
         delay_s = fencing_delay_s(self._view, target, timings)

@@ -16,13 +16,18 @@ from quorate.core.fencing.required_proof import groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory, PowerOffTest
+from quorate.model.cluster.fencing import (
+    POWER_OFF_TEST_TIMEOUT_S,
+    FenceAction,
+    FenceAttempt,
+    FenceDevice,
+    FenceHistory,
+    PowerOffTest,
+)
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
 
 MAX_RECORDED_FENCE_ATTEMPTS: Final = 20
-POWER_OFF_TEST_TIMEOUT_S: Final = 900.0
-"""How long a node has to return after a power-off test. A large server needs 10 minutes to boot."""
 
 FenceLevel = tuple[FenceDevice, ...]
 
@@ -70,7 +75,7 @@ def fence_history(view: ClusterView, node: int) -> FenceHistory:
 def active_power_off_test(view: ClusterView, node: int, wall_s: float) -> PowerOffTest | None:
     """Return the power-off test of this node that is in progress, or None."""
     test = fence_history(view, node).test
-    is_active = test and test.state in {"requested", "running"} and abs(wall_s - test.at_s) < POWER_OFF_TEST_TIMEOUT_S
+    is_active = test and test.is_unfinished and abs(wall_s - test.at_s) < POWER_OFF_TEST_TIMEOUT_S
     return test if is_active else None
 
 

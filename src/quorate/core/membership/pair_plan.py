@@ -7,7 +7,7 @@ from quorate.core.fencing.pair_waits import first_to_fence, turn_s
 from quorate.core.fencing.targets import active_power_off_test, proven_levels
 from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.quorum.fenced_pair import FencePlan
+from quorate.model.cluster.fenced_pair import FencePlan
 
 
 def build_fence_plan(view: ClusterView, node: int, peer: int, wall_s: float) -> FencePlan:
@@ -16,7 +16,7 @@ def build_fence_plan(view: ClusterView, node: int, peer: int, wall_s: float) -> 
         "the cluster is in maintenance with --keep-running": is_keep_running_maintenance(view, wall_s),
         "the cluster has reached its expulsion_limit": remaining_expulsions(view, wall_s) == 0,
         "a power-off test is in progress": active_power_off_test(view, peer, wall_s) is not None,
-        "the cluster is stopping": view.node_intent(node).stopping and view.node_intent(peer).stopping,
+        "the whole cluster was stopped": view.node_intent(node).stopping and view.node_intent(peer).stopping,
     }
     return FencePlan(
         levels=proven_levels(view, peer),

@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.quorum.fenced_pair import PairTicket, SurvivorRecord
+from quorate.model.cluster.fenced_pair import PairTicket, SurvivorRecord
 
 LEADERLESS_TIMEOUT_S: Final = 15.0
 """Seconds without an etcd leader, after which a reachable node's etcd member counts as failed."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from quorate.core.quorum.vote_of_stopping_node import is_going_away
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label
 from quorate.model.quorum.configuration import TIE_BREAKER_KINDS
@@ -14,8 +15,8 @@ def should_give_up_vote(view: ClusterView, node: int) -> bool:
     A node should if it is stopping, is evicted, has weight 0, or needs its etcd member rebuilt. If a stopping node kept
     its vote, etcd would be unavailable until the other node had won the tie-break.
     """
-    intent, known = view.node_intent(node), view.nodes.get(node)
-    return known is None or intent.stopping or must_remove_etcd_member(view, node) or known.record.weight == 0
+    known = view.nodes.get(node)
+    return known is None or is_going_away(view, node) or must_remove_etcd_member(view, node) or known.record.weight == 0
 
 
 def desired_witness_holder(view: ClusterView, node: int, other: int) -> int:

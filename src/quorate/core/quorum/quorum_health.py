@@ -166,4 +166,6 @@ def fenced_pair_problem(view: ClusterView) -> str:
             return f"{node_label(view, node)} is not paired yet"
         if not status.reached:
             return f"{node_label(view, node)} cannot fence the other node: {status.problem}"
+        if status.problem:
+            return status.problem
     return ""

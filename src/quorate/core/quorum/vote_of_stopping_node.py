@@ -11,9 +11,15 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
 
 
+def is_going_away(view: ClusterView, node: int) -> bool:
+    """Return True if the node is being stopped, or powered off to test its fence devices."""
+    test = known.record.test if (known := view.fence_histories.get(node)) is not None else None
+    return view.node_intent(node).stopping or (test is not None and test.is_unfinished)
+
+
 def should_drop_vote_on_stop(view: ClusterView, node: int) -> bool:
-    """Return True if `node` is being stopped, and the other nodes would lose quorum if it kept its vote."""
-    return view.node_intent(node).stopping and stop_requires_vote_removal(view, node)
+    """Return True if `node` is going away, and the other nodes would lose quorum if it kept its vote."""
+    return is_going_away(view, node) and stop_requires_vote_removal(view, node)
 
 
 def stop_requires_vote_removal(view: ClusterView, node: int) -> bool:

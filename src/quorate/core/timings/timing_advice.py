@@ -8,6 +8,7 @@ from typing import Final
 
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality, locality_of
 from quorate.core.authority.timings import MAX_LEASE_S, PROFILES, Timings
+from quorate.core.fencing.pair_waits import FIRST_WAIT_S, fence_time_s, turn_s
 from quorate.core.network.discovery import heartbeat_settings_of, networks_without_heartbeats, node_locations
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
@@ -58,13 +59,18 @@ def max_takeover_delay_s(view: ClusterView, timings: Timings) -> float:
     """
     spec, voters = view.quorum_spec, view.authority.voters
     nodes = voters - {QUORUM_RESOURCE_VOTER_ID}
+    fencing_s = max((fence_time_s(view, node) for node in view.nodes), default=0.0)
+    if spec.model == "fenced_pair":
+        found_s = timings.suspicion_s + 2 * timings.store_election_s
+        return found_s + FIRST_WAIT_S + turn_s(view) + fencing_s + ETCD_START_ALLOWANCE_S + timings.takeover_bound_s
+    bound_s = timings.takeover_bound_s + (fencing_s if view.cluster_spec.without_majority == "keep_running" else 0.0)
     if len(nodes) < 2 or has_majority(voters, nodes - {min(nodes)}) or spec.kind in {"", "witness"}:
-        return timings.takeover_bound_s
+        return bound_s
     if spec.model == "light_witness":
         found_s = timings.suspicion_s + 2 * timings.store_election_s
     else:
         found_s = PROFILES[spec.profile].declaration_wait_s
-    return found_s + ETCD_START_ALLOWANCE_S + timings.takeover_bound_s
+    return found_s + ETCD_START_ALLOWANCE_S + bound_s
 
 
 def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> list[Problem]:

@@ -31,6 +31,9 @@ AGENTS_WITHOUT_POWER_OFF: Final = {
 }
 """Agents that can succeed without powering off the machine."""
 
+POWER_OFF_TEST_TIMEOUT_S: Final = 900.0
+"""How long a node has to return after a power-off test. A large server needs 10 minutes to boot."""
+
 _AGENT: Final = re.compile(r"fence_[a-z0-9_]{1,60}")
 
 
@@ -95,6 +98,11 @@ class PowerOffTest(Value, frozen=True, kw_only=True):
     """The Unix time of the request."""
     state: Literal["requested", "running", "passed", "failed"] = "requested"
     problem: str = ""
+
+    @property
+    def is_unfinished(self) -> bool:
+        """True if the test has no result yet."""
+        return self.state in {"requested", "running"}
 
 
 class FenceHistory(Value, frozen=True, kw_only=True):

@@ -95,6 +95,11 @@ PROBLEMS: Final[Messages] = {
         cause="The command expects a file in the form that `quorate cluster fault-domain list --json` prints.",
         remedy="export the fault domains again, and change only the copy: quorate cluster fault-domain list --json",
     ),
+    "feature_needs_level": Message(
+        "{feature} needs functional level {level}",
+        cause="A node with an older release would take over groups that still run.",
+        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
+    ),
     "fence_agent_form": Message(
         "{agent} is not a valid name of a fence agent",
         cause="Fence agents are programs of the package fence-agents. Their names begin with fence_.",
@@ -187,6 +192,11 @@ PROBLEMS: Final[Messages] = {
         "{property} must be 0 or at least {minimum}, not {value}",
         cause="If fewer lost heartbeats were enough, short disturbances would look like failures.",
         remedy="give at least {minimum} heartbeats, or 0 for the default",
+    ),
+    "keep_running_not_applied": Message(
+        "{nodes} did not apply --keep-running in time, so the change was taken back",
+        cause="Such a node would stop its groups in a network outage.",
+        remedy="solve the problems that quorate status shows, then run the command again",
     ),
     "key_in_use": Message(
         "another certificate already uses this key",

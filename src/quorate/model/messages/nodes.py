@@ -106,6 +106,16 @@ PROBLEMS: Final[Messages] = {
         cause="Each node gets the fabric address of its number, and node numbers are never used again.",
         remedy="create a new cluster with a larger --fabric-prefix",
     ),
+    "fence_device_lacks_node": Message(
+        "fence device {device} has no plug for {node!n}",
+        cause="A fence device names the nodes that it can power off.",
+        remedy="see the nodes of each device: quorate fence list",
+    ),
+    "fence_device_unproven": Message(
+        "fence device {device} has not powered off {node!n} in a test with its current settings, so it is no proof",
+        cause="With a wrong plug, the device would report success while the node keeps its groups running.",
+        remedy="drain the node, then run: quorate fence test {device!q} --power-off {node!q}",
+    ),
     "group_stays": Message(
         "group {group} is on {node!n}, and no other node can take it: {reasons}",
         cause="A node can be drained or evicted only when its groups have left it.",
@@ -129,6 +139,11 @@ PROBLEMS: Final[Messages] = {
         "this machine has the heartbeat port {given}, but the nodes of the cluster have {port}",
         cause="Each node sends heartbeats to its own port number on the other nodes.",
         remedy="add --port heartbeat={port}, or set heartbeat_port in node.toml",
+    ),
+    "last_fence_device": Message(
+        "{node!n} would have no fence device, but the cluster relies on fencing",
+        cause="In a fenced pair and with `without_majority=keep_running`, groups fail over only after fencing.",
+        remedy="create and test another device first. Or change the quorum model, or the property without_majority",
     ),
     "last_node": Message(
         "{node!n} is the only node of the cluster, so it cannot be evicted",
@@ -301,11 +316,38 @@ PROBLEMS: Final[Messages] = {
         "explain node {node!q}",
         status=409,
     ),
+    "node_without_fence_device": Message(
+        "{node!n} has no fence device",
+        cause="A fenced pair and `without_majority=keep_running` need a tested device for each node. Without one, a"
+        " node of a pair needs an operator when it fails, and another node suspends its groups without a "
+        "majority.",
+        remedy="create one with quorate fence create",
+    ),
     "others_too_few": Message(
         "too few other voters work to copy the data to {node!n} (needed: {needed}, working: {working})",
         cause="A rebuilt member gets its data from the other members. Without a majority of them, data could be lost.",
         remedy="start the other voters first; if no other voter has the data, restore a backup",
         status=409,
+    ),
+    "power_off_test_costs_quorum": Message(
+        "the cluster would lose its majority while {node!n} is off",
+        cause="Another node runs the test, and needs the cluster database for that.",
+        remedy="start the other nodes, and see the votes: quorate quorum show",
+    ),
+    "power_off_test_failed": Message(
+        "the power-off test of {node!n} has failed: {why}",
+        cause="The node must be silent when the fence agent reports success, and return with another boot id.",
+        remedy="check the plug and the address of the device, and that no machine is still off. Then repeat the test",
+    ),
+    "power_off_test_running": Message(
+        "a test of fence devices is powering {node!n} off and on",
+        cause="The test ends when the node has rebooted. Only one test runs at a time.",
+        remedy="wait up to 15 minutes",
+    ),
+    "power_off_test_with_groups": Message(
+        "{node!n} runs {groups}",
+        cause="The test cuts the power of the node, without a shutdown.",
+        remedy="move the groups away first: quorate node drain {node!q} --wait",
     ),
     "replaced_node_runs": Message(
         "{node!n} still runs, or is not declared down yet",

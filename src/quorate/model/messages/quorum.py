@@ -7,6 +7,17 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 PROBLEMS: Final[Messages] = {
+    "fenced_pair_trouble": Message(
+        "the fenced pair may need an operator if a node fails now: {why}",
+        cause="A node continues alone only if it was paired before, and can fence the other one. Pairing takes a "
+        "few seconds.",
+        remedy="check the devices with quorate fence test. For details: quorate quorum show",
+    ),
+    "kept_running_not_named": Message(
+        "--without must also name {nodes}",
+        cause="Any node may keep its groups running without a majority, also one that has no vote or was down.",
+        remedy="make sure that each of these machines is off, and add --without for it",
+    ),
     "light_witness_missing": Message(
         "the model light_witness needs a light witness",
         cause="The light witness keeps a record on a share or in an object store. The record decides which of two "
@@ -29,6 +40,11 @@ PROBLEMS: Final[Messages] = {
         remedy="start every voter first",
         status=409,
     ),
+    "lost_nodes_may_serve": Message(
+        "{nodes} may still serve clients, however long ago the contact was lost",
+        cause="The nodes of this cluster keep their groups running without a majority.",
+        remedy="power off each of these machines before you continue",
+    ),
     "no_coordinator": Message(
         "the cluster has no coordinator, so no group fails over",
         cause="The coordinator is the node that decides where groups run. If the coordinator fails, the nodes "
@@ -49,6 +65,69 @@ PROBLEMS: Final[Messages] = {
         "the name of a voter is empty",
         cause="The request names the voters that could be lost.",
         remedy="give the name of a node, or the word quorum",
+    ),
+    "pair_cannot_continue": Message(
+        "this node may continue alone, but has no cluster database yet: {why}",
+        cause="The node must write to its disk, and start a temporary etcd member. It keeps trying.",
+        remedy="if this lasts for a minute, check the disk of this node, and see /var/log/quorate/service.log",
+    ),
+    "pair_is_full": Message(
+        "a fenced pair cannot have a third node",
+        cause="With three nodes, a majority decides, and no tie-breaker is needed.",
+        remedy="first run on a node of the cluster: quorate quorum set node_majority --wait",
+    ),
+    "pair_member_down": Message(
+        "the etcd member of {node!n} does not run, so this node cannot continue alone",
+        cause="The node that continues needs its own copy of the cluster database.",
+        remedy="see the cause in quorate status, or run the command on the other node",
+    ),
+    "pair_needs_both": Message(
+        "a fenced pair can begin only while both nodes are up and vote, but not {nodes}",
+        cause="Both nodes must have all changes of the cluster database.",
+        remedy="start the node, and see its vote: quorate quorum show",
+    ),
+    "pair_not_two": Message(
+        "a fenced pair needs exactly 2 nodes (now: {count})",
+        cause="Each node of a pair continues alone after it has fenced the other one.",
+        remedy="with 3 or more nodes, keep node_majority. With 1, add a node: quorate node add",
+    ),
+    "pair_other_node": Message(
+        "{given} is not the other node of this fenced pair",
+        cause="Without the cluster database, a node can only act on its peer.",
+        remedy="name {node}, or run the command there",
+    ),
+    "pair_peer_may_continue": Message(
+        "if {node} has continued alone before, it does so again at its next boot, and groups run twice",
+        cause="The survivor of a fenced pair keeps that right on its disk.",
+        remedy="before Quorate starts on that machine again, delete /var/lib/quorate/pair-survivor.json there",
+    ),
+    "pair_still_in_use": Message(
+        "the nodes may still act as a fenced pair",
+        cause="Both nodes must give up their right to continue alone before the cluster gets another vote.",
+        remedy="first run: quorate quorum set node_majority --wait",
+    ),
+    "pair_waits_for_fencing": Message(
+        "{node!n} is unreachable, and is not fenced yet: {why}",
+        cause="One node of a fenced pair continues alone only after the other one is off.",
+        remedy="if this lasts for a minute, power the machine off, and then run here: quorate node confirm-off "
+        "{node!q}",
+    ),
+    "pair_with_storage": Message(
+        "a fenced pair uses no quorum storage or witness",
+        cause="Its fence devices are the tie-breaker.",
+        remedy="leave the option out, or choose another model",
+    ),
+    "pair_without_store": Message(
+        "{node!n} sends heartbeats, but the cluster database has no majority, so no failover is possible",
+        cause="A firewall or a hanging disk can cause this. A node that sends heartbeats is not fenced automatically.",
+        remedy="repair the cause. Or power that node off, so that this one takes all groups: quorate node fence "
+        "{node!q}",
+    ),
+    "pair_without_ticket": Message(
+        "{node!n} is not paired with {peer}, so it may lack changes, and cannot continue alone",
+        cause="A node loses its ticket when it reboots or stops. The other node may have continued alone since then.",
+        remedy="start {peer}. If it is lost, make sure that it is off, and run here: systemctl stop quorate; quorate"
+        " cluster start --force-quorum --without {peer!q}; systemctl start quorate",
     ),
     "quorum_forced": Message(
         "{author} forced the quorum at {at}. The cluster continues with the data of {node!n}, without {lost}",

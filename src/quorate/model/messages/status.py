@@ -22,6 +22,25 @@ PROBLEMS: Final[Messages] = {
         remedy="set the address and plug of the new machine with `quorate fence set {device!q}`, then run: quorate "
         "fence test {device!q}",
     ),
+    "keep_running_maintenance": Message(
+        "groups keep running without a majority, and no node is fenced or declared down",
+        cause="The maintenance of the cluster was begun with `--keep-running`.",
+        remedy="when all nodes reach each other again, run: quorate cluster maintenance --off",
+    ),
+    "node_awaits_fencing": Message(
+        "{node!n} is unreachable, and may still run its groups. They cannot fail over until it is off, and {why}",
+        cause="The node keeps its groups running without a majority, so waiting proves nothing. If it is the "
+        "coordinator, no other group can move either.",
+        remedy="repair the network or the fence device. Or power the machine off, and then run: quorate node "
+        "confirm-off {node!q}",
+    ),
+    "running_without_majority": Message(
+        "the cluster database has not responded to this node for {age} s, so everything that the node shows "
+        "is outdated. Its groups keep running without a majority, but no restart or failover is possible",
+        cause="The node keeps running because of `without_majority`, a fenced pair, or a maintenance with "
+        "`--keep-running`.",
+        remedy="{steps:start the other voters, or repair the network to them}",
+    ),
     "store_unresponsive": Message(
         "the cluster database has not responded to this node for {age} s, so everything that the node shows is "
         "outdated",

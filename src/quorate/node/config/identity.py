@@ -44,6 +44,8 @@ class SavedCluster(Value, frozen=True, kw_only=True):
     """Names of the networks whose role excludes heartbeats."""
     epoch: int = 0
     """A coordinator epoch that identifies the latest forced quorum known to this node; 0 if there is none."""
+    keeps_running: bool = False
+    """True if a node may keep its groups running without a majority. A forced quorum must know that."""
     abandoned: bool = False
     """True if this node's etcd member has data from before a forced quorum, and so must not run."""
 

@@ -46,7 +46,7 @@ from quorate.schema.validation import MachineInventory
 
 if TYPE_CHECKING:
     from quorate.control.events.stream import EventBus
-    from quorate.control.execution.context import CacheChangeNotifier
+    from quorate.control.execution.context import CacheChangeNotifier, StrandedPair
     from quorate.control.execution.resource_types import TypeCatalogue
 
 METRICS_RETRY_INTERVAL_S = 0.3
@@ -88,6 +88,7 @@ class ApiContext:
         self.check_node = PreflightRunner().run
         self.request_readiness_check: Callable[[Collection[str]], float] = lambda _: 0.0
         """The background tasks replace it, before the API starts."""
+        self.stranded_pair: Callable[[], StrandedPair | None] = lambda: None
         self.workers = {name: WorkerProcess(name, limits) for name, limits in WORKER_LIMITS.items()}
         self.plan_lock = asyncio.Lock()
         self._support = SupportDataCollector(context.file_paths, context.view, secret_keys, self.workers["logs"])

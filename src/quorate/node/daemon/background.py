@@ -9,6 +9,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.process.proc import start_time_ticks
+from quorate.control.execution.fence_agents import FenceCaller
 from quorate.control.queries.blocked_actions import suspended_failover_problems
 from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
@@ -36,6 +37,7 @@ from quorate.node.tasks.cluster.evictions import EvictionTask
 from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.node.tasks.cluster.installed_version import watch_installed_version
 from quorate.node.tasks.cluster.networks import NetworkTask
+from quorate.node.tasks.cluster.power_off_tests import PowerOffTestTask
 from quorate.node.tasks.cluster.rolling_update import RollingUpdateTask
 from quorate.node.tasks.database.backups import BackupTask
 from quorate.node.tasks.database.compaction import CompactionTask
@@ -217,6 +219,7 @@ class BackgroundTasks:
             "retention": self.retention.run,
             "incidents": self.incidents.run,
             "availability": self.availability.run,
+            "power-off tests": PowerOffTestTask(context, FenceCaller(self._api.agents, self._api.secret_keys)).run,
             "drills": self.drills.run,
             "backups": self.backups.run,
             "certificate renewal": self.certificate.run,

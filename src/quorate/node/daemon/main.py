@@ -16,6 +16,7 @@ from quorate.adapters.alerts import RealAlertSender
 from quorate.adapters.encryption import keyring_from_file
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.adapters.process.proc import received_packet_count
+from quorate.control.execution.fence_agents import FenceCaller
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.daemon.api_context import ApiContext
@@ -42,6 +43,7 @@ from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.node.etcd.member_version import MemberVersionTask
 from quorate.node.etcd.voters import VoterTask
 from quorate.node.log import LibraryLogHandler, log
+from quorate.node.quorum.fenced_pair import FencedPairTask
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.runtime.clock import boot_time_s
@@ -67,8 +69,12 @@ class Daemon:
         self._peers = PeerEndpoints(context, lambda: self._background.member_health.trusted)
         intervals = HeartbeatIntervalUpdater(context)
         self._light = LightWitnessTask(context)
+        caller = FenceCaller(FenceAgentRunner(context.settings.fence_agents), keyring_from_file(file_paths.secret_keys))
+        self._pair: FencedPairTask = FencedPairTask(context, caller, lambda: self._background.checks.any_fails)
         self._quorum = QuorumResourceTask(context, self._peers.update_endpoints)
-        self._votes = VoterTask(context, record_open=self._light.why_record_open)
+        self._votes = VoterTask(
+            context, record_open=lambda: self._light.why_record_open() or self._pair.why_votes_are_fixed()
+        )
         self._hosts = HostConnections(
             directory=file_paths.hosts,
             decisions=decisions,
@@ -81,14 +87,14 @@ class Daemon:
             context,
             run_loop=run_loop,
             decisions=decisions,
-            hand_overs=(self._quorum.hand_over, self._light.wait_until_vote_removed),
+            hand_overs=(self._quorum.hand_over, self._light.wait_until_vote_removed, self._pair.hand_over),
         )
         own_eviction = SelfEvictionHandler(context, run_loop=run_loop, shutdown=shutdown)
         api = ApiContext(
             context,
-            agents=FenceAgentRunner(context.settings.fence_agents),
+            agents=caller.agents,
             alert_sender=RealAlertSender(),
-            secret_keys=keyring_from_file(file_paths.secret_keys),
+            secret_keys=caller.secret_keys,
             paths=lambda: decisions.paths,
             problems=lambda: self._problems.all(),  # noqa: PLW0108 - created below
             votes_waiting=lambda: self._votes.wait_reason,
@@ -114,6 +120,7 @@ class Daemon:
             listeners=self._api,
             links=self._links,
             light=self._light,
+            pair=self._pair,
             quorum=self._quorum,
         )
         self._hosts.save_last_changes = self._background.checkpoints.save_last_changes
@@ -124,6 +131,9 @@ class Daemon:
         self._member = LocalMember(
             context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.on_member_removed
         )
+        self._member.before_data_loss = self._pair.state.discard
+        self._background.fencing.is_known_off = self._pair.is_known_off
+        api.stranded_pair = self._pair.stranded
         self._rebuild = MemberRebuildTask(context, age, api, self._member)
         reactions = StoreChangeHandler(
             context,
@@ -173,6 +183,7 @@ class Daemon:
                 "replication": self._watcher.run(),
                 "quorum resource": self._quorum.run(),
                 "light witness": self._start_member_and_run_light_witness(),
+                "fenced pair": self._pair.run(),
             }
             for name, work in essential.items():
                 run_loop.spawn(work, name)
@@ -182,6 +193,8 @@ class Daemon:
             run_loop.supervise("member timings", MemberTimingsTask(self.context, self._member).run)
             run_loop.supervise("member version", MemberVersionTask(self.context, self._member).run)
             run_loop.supervise("votes", self._votes.run)
+            run_loop.supervise("fencing of the peer", self._pair.fencer.run)
+            run_loop.supervise("fence device monitor", self._pair.fencer.monitor)
             self._background.start()
             self._api.start()
             await run_loop.ended.wait()
@@ -195,6 +208,7 @@ class Daemon:
         if self.context.prevents_quorum:
             log.info("database member", detail="--prevent-quorum: the member waits until other nodes have a majority")
         elif not await self._light.forbids_start():
+            await self._pair.wait_until_member_may_start()
             await self._member.start()
         await self._light.run()
 

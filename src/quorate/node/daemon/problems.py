@@ -22,6 +22,7 @@ from quorate.node.daemon.background import BackgroundTasks
 from quorate.node.daemon.forced_quorum import split_brain_problems
 from quorate.node.daemon.link_wait import LinkWaiter, addresses_if_all_links_down, addresses_with_carrier
 from quorate.node.keys.certificate_renewal import check_certificate_not_before
+from quorate.node.quorum.fenced_pair import FencedPairTask
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.runtime.clock import boot_time_s
@@ -35,6 +36,7 @@ class LocalProblemCollector(LocalValue):
     listeners: ApiListeners
     links: LinkWaiter
     light: LightWitnessTask
+    pair: FencedPairTask
     quorum: QuorumResourceTask
 
     def all(self) -> tuple[Problem, ...]:
@@ -51,6 +53,7 @@ class LocalProblemCollector(LocalValue):
             background.store_snapshot.problem,
             waits,
             self.light.problem(),
+            self.pair.problem(),
             self.quorum.witness.problem,
             self._blocked_member_problem(),
             background.member_health.problem(),
@@ -98,11 +101,21 @@ class LocalProblemCollector(LocalValue):
             or self.light.has_forbidden_start
             or (age.is_corrupt and any(one.log and not one.silent for one in context.heard())),
         )
-        if forcing is not None and lease_over and not lost:
+        if (
+            forcing is not None
+            and lease_over
+            and not lost
+            and self.pair.problem() is None
+            and not self.pair.state.survivor
+        ):
             remedy = f"{remedy}. {force_quorum_remedy(forcing, nodes)}"
         has_responded = bool(context.cache_updated_at)
         return store_outage_problem(
-            context.cache_age_s(), lease_over=lease_over, has_responded=has_responded, remedy=remedy
+            context.cache_age_s(),
+            lease_over=lease_over,
+            has_responded=has_responded,
+            remedy=remedy,
+            keeps_running=report is not None and report.runs_without_lease,
         )
 
     def _clock_problem(self) -> Problem | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.authority.forced_epoch import timeline_of
+from quorate.core.membership.keep_running import relies_on_fencing
 from quorate.core.network.discovery import networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import LocalValue
@@ -69,7 +70,13 @@ class StoreChangeHandler(LocalValue):
                 self.intervals.update()
                 self.peers.publish()
                 self._save_cluster()
+            elif self._may_keep_running() != self.context.saved_cluster.keeps_running:
+                self._save_cluster()
         self.run_loop.step()
+
+    def _may_keep_running(self) -> bool:
+        view = self.context.view
+        return relies_on_fencing(view) or any(one.record.keeps_running for one in view.authority.members.values())
 
     def _save_cluster(self) -> None:
         context, view = self.context, self.context.view
@@ -88,6 +95,7 @@ class StoreChangeHandler(LocalValue):
             quorum=view.quorum_spec,
             networks_without_heartbeats=networks_without_heartbeats(view),
             epoch=view.authority.epoch,
+            keeps_running=self._may_keep_running(),
         )
         context.saved_cluster_file.update(context.saved_cluster)
 

@@ -148,6 +148,8 @@ class LocalMember:
         self._may_vote = may_vote
         self._may_start = may_start
         self._on_archived = on_archived
+        self.before_data_loss: Callable[[], Awaitable[None]] = lambda: asyncio.sleep(0)
+        """Is awaited after the member has stopped, and before its data is set aside."""
         self._is_abandoned = context.saved_cluster.abandoned
         self._missed = 0
         self._stop_sent = False
@@ -194,6 +196,7 @@ class LocalMember:
         await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
             await self._context.stepped()
+        await self.before_data_loss()
         if self.data_dir.exists():
             log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()
@@ -332,6 +335,7 @@ class LocalMember:
             self._stop_sent = True
             return "this node's etcd member was removed from the cluster, so its process is stopped"
         self._stop_sent = False
+        await self.before_data_loss()
         message = await in_thread(archive_directory, self.data_dir, self._never_voted)
         self._on_archived()
         return message

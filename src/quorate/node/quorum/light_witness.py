@@ -27,7 +27,7 @@ from quorate.model.base import CorruptData, encode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Problem, Refused, warning
-from quorate.model.quorum.configuration import QuorumStorageStatus
+from quorate.model.quorum.configuration import TIE_BREAKER_MODELS, QuorumStorageStatus
 from quorate.model.quorum.light_witness import WITNESS_ALLOWS_EITHER_NODE, WITNESS_ALLOWS_NO_NODE
 from quorate.model.records import KeyUnchanged, Put
 from quorate.node.context import NodeContext
@@ -104,14 +104,14 @@ class LightWitnessTask:
         context, view = self._context, self._context.view
         others = {n for n in view.authority.up() if n != context.node and not view.node_intent(n).stopping}
         helps = any(view.nodes[n].record.votes for n in others if n in view.nodes)
-        if self._context.quorum_spec.model != "light_witness" or not helps:
+        if self._context.quorum_spec.model not in TIE_BREAKER_MODELS or not helps:
             return
         try:
             async with asyncio.timeout(timeout_s):
                 while (known := view.nodes.get(context.node)) and (known.record.votes or known.record.vote_pending):
                     await context.stepped()
         except TimeoutError:
-            log.warning("light witness", detail="the other node has not taken this one's vote away in time")
+            log.warning("votes", detail="the other node has not taken this one's vote away in time")
 
     async def forbids_start(self) -> bool:
         """Return True if starting this node's etcd member would cause a split brain.
@@ -161,6 +161,8 @@ class LightWitnessTask:
         )  # after a restart, this node must know the witness that it has used
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_witness_kind(spec)
+        if spec.kind == "fence_devices":
+            return CHECK_INTERVAL_S  # the temporary member belongs to the fenced pair
         if not temporary_member.is_stopped and (temporary_member.replaced_node is None or kind is None):
             await temporary_member.stop()  # left by a previous daemon, or still exiting
             return FAST_POLL_INTERVAL_S

@@ -110,9 +110,7 @@ class MemberPairManager:
             await context.store.commit([KeyUnchanged(key, known.revision)], [Put(key, encode(changed))])
             return
         await context.etcd_client.remove_member(other.id)
-        log.info(
-            "light witness", detail=f"{with_node_prefix(spec.name)} has no vote for now: this node continues alone"
-        )
+        log.info("votes", detail=f"{with_node_prefix(spec.name)} has no vote for now: this node continues alone")
 
     async def write_barrier(self, pair: MemberPair, status: QuorumStorageStatus | None, *, needed: bool) -> None:
         """Write `status` to etcd as a barrier: with two voters, a successful commit proves that both are in sync."""

@@ -36,6 +36,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
+from quorate.model.cluster.fenced_pair import SurvivorRecord
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error
@@ -55,6 +56,7 @@ from quorate.node.etcd.temporary_member import (
     initial_cluster_peers,
     issue_temporary_member_cert,
 )
+from quorate.node.quorum.fenced_pair_state import save_survivor_record
 from quorate.node.quorum.light_witness_config import light_witness_kind, open_witness
 from quorate.node.quorum.light_witness_state import LightWitnessStateFile
 from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
@@ -126,6 +128,8 @@ def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterVi
     saved = replace(
         plan.saved_cluster, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False
     )
+    if view.quorum_spec.kind == "fence_devices":
+        save_survivor_record(file_paths, SurvivorRecord())
     save_cluster(file_paths, saved)
 
 

@@ -78,7 +78,8 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
     lost, quorum_lost, named = _lost_voters(saved_cluster, identity, without)
     problems += named
     light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
-    if not (lost or quorum_lost or seed or light or member_block_marker_path(data).exists()):
+    lacks_right = saved_cluster.quorum.model == "fenced_pair" and not file_paths.pair_survivor.exists()
+    if not (lost or quorum_lost or seed or light or lacks_right or member_block_marker_path(data).exists()):
         problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:
         raise Refused(problems)
@@ -130,4 +131,7 @@ def _lost_voters(
         unnamed.append("quorum")
     if unnamed:
         problems.append(error("voter_not_named", where="without", voters=", ".join(unnamed)))
+    rest = [spec.name for spec in saved_cluster.nodes if spec.node != identity.node and spec not in others]
+    if saved_cluster.keeps_running and (unconfirmed := [name for name in rest if name.casefold() not in named]):
+        problems.append(error("kept_running_not_named", where="without", nodes=", ".join(unconfirmed)))
     return tuple(others), quorum_votes, problems

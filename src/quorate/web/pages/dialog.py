@@ -20,7 +20,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema import api
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import BatchRequest, ChangeResponse
-from quorate.schema.groups import MaintenanceRequest
+from quorate.schema.groups import ClusterMaintenanceRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import (
     ValueChanges,
@@ -303,7 +303,7 @@ def cluster_dialog(here: str, verb: str, summary: ClusterSummary) -> Dialog | No
         "end-maintenance": (
             "End the maintenance of the cluster",
             "quorate cluster maintenance --off",
-            api.SET_CLUSTER_MAINTENANCE(body=MaintenanceRequest(on=False)),
+            api.SET_CLUSTER_MAINTENANCE(body=ClusterMaintenanceRequest(on=False)),
         ),
     }
     if (update := summary.status.rolling_update) is not None:

@@ -77,6 +77,10 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
                 "voters_declared_lost", node=plan.local_node.name, cluster=name, voters=lost, at=data_at, others=others
             )
         )
+        if plan.saved_cluster.keeps_running:
+            print_problem(warning("lost_nodes_may_serve", nodes=others))
+        if plan.saved_cluster.quorum.kind == "fence_devices":
+            print_problem(warning("pair_peer_may_continue", node=others))
         if plan.light_lost:
             print_problem(warning("light_witness_record_stays"))
     if not confirmed:

@@ -127,6 +127,8 @@ def set_model(
       disk_only               Only the quorum storage votes.
       light_witness           Two nodes vote. If one is lost, a record on a
                               share or in a bucket lets the other continue.
+      fenced_pair             Two nodes vote. If one is lost, the other
+                              fences it, and continues.
 
     Without MODEL, the model stays the same. Groups keep running. With --wait, the command exits when all votes have
     changed.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from typing import NoReturn
 
 import click
 
@@ -12,12 +13,13 @@ from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
-from quorate.cli.terminal import echo
-from quorate.model.problems import Refused, error
+from quorate.cli.terminal import echo, prompt
+from quorate.model.cluster.fencing import POWER_OFF_TEST_TIMEOUT_S
+from quorate.model.problems import Refused, error, quote_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.schema import api
-from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice, PowerOffTestRequest
 
 
 @click.group(cls=PropertyCommandGroup)
@@ -213,24 +215,49 @@ def delete(session: Session, name: str) -> None:
 
 @fence.command("test")
 @click.argument("name", metavar="DEVICE")
-@read_only_command
-def try_fence_device(session: Session, name: str) -> None:
-    r"""Test a fence device without fencing a node.
+@click.option("--power-off", "node", metavar="NODE", help="Really power this node off and on again, and wait for it.")
+@click.option("--yes", is_flag=True, help="With --power-off: do not ask for the name of the node as a confirmation.")
+@modifying_command
+def try_fence_device(session: Session, name: str, node: str | None, yes: bool) -> None:
+    r"""Test a fence device.
 
     The node that runs the test queries the state of the device and of every plug. The exit status is 1 if the test
     fails. Run the test on every node, because any node may have to use the device.
 
     After `quorate node replace`, a device counts for the node only when it has passed this test.
 
+    Only --power-off cuts the power. It tests all devices of the same level together. A fenced pair and
+    without_majority=keep_running need it once for each node. Drain the node first.
+
     \b
-    Example:
+    Examples:
       quorate fence test ipmi-node2
+      quorate fence test ipmi-node2 --power-off node2
     """
+    if node is not None:
+        _test_power_off(session, name, node, is_confirmed=yes)
+    session.mark_read_only("without --power-off", "yes")
     found = session.cluster.fence.test(name, accept=True)
     session.show(found)
     if found.accepted_for and not session.as_json:
         echo(f"from now on, {found.device} counts for {', '.join(found.accepted_for)}")
     sys.exit(ExitStatus.OK if found.succeeded else ExitStatus.FAILED)
+
+
+def _test_power_off(session: Session, device: str, node: str, *, is_confirmed: bool) -> NoReturn:
+    request = api.TEST_POWER_OFF(device, body=PowerOffTestRequest(node=node))
+    if not session.preview:
+        name = session.change(request, dry_run=True).name
+        if not is_confirmed and (typed := prompt(f"To power {name} off and on, type its name", "--yes")) != name:
+            raise Refused([error("fence_not_confirmed", given=quote_name(typed), node=name)])
+        if not session.as_json:
+            echo(
+                f"{name} is being powered off and on. If this command is cut off, see: quorate fence list {device}",
+                err=True,
+            )
+        session.wait_s = session.wait_s or POWER_OFF_TEST_TIMEOUT_S
+        session.retry_for(session.wait_s)
+    session.finish(session.change(request), f"was off, and is back; {device} has passed the test")
 
 
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:

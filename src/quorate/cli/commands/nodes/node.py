@@ -297,7 +297,8 @@ def fence(session: Session, name: str, yes: bool) -> None:
       quorate node fence node2
     """
     found = session.change(api.FENCE_NODE(name), dry_run=True)
-    if session.preview or not (yes or session.as_json):
+    # A fenced pair without its cluster database has no forecast.
+    if found.preview is not None and (session.preview or not (yes or session.as_json)):
         session.show(session.call(api.PREVIEW_NODE_LOSS(found.name)))
     if session.preview:
         return
@@ -335,10 +336,12 @@ def confirm_off(session: Session, name: str | None, old_cluster: bool, yes: bool
     if old_cluster:
         refuse_options("with --old-cluster", "name")
         _confirm_old_cluster_off(session, is_confirmed=known)
-    found = session.call(api.SHOW_NODE(name := require_argument(name, "NODE")))
-    again = (
-        found.name if known else prompt(f"If {with_node_prefix(found.name)} is certainly off, type its name", "--yes")
-    )
+    name = require_argument(name, "NODE")
+    if name.isdecimal():
+        name = session.call(api.SHOW_NODE(name)).name
+    if not known:  # refuse before the question
+        session.change(api.CONFIRM_OFF(name, body=ConfirmPowerOffRequest(name=name)), dry_run=True)
+    again = name if known else prompt(f"If {with_node_prefix(name)} is certainly off, type its name", "--yes")
     changed = session.change(api.CONFIRM_OFF(name, body=ConfirmPowerOffRequest(name=again)))
     session.finish(changed, "declared down; its groups can start on other nodes", "confirmed off")
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
-from typing import Final
 
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.schedule import FenceSchedule
@@ -20,7 +19,6 @@ from quorate.core.fencing.targets import (
     FenceLevel,
     FenceTarget,
     fence_action,
-    fence_attempt_transaction,
     fence_levels,
     fence_success_transaction,
     level_name,
@@ -35,12 +33,11 @@ from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.node.quorum.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
-from quorate.ports.store import CommitOutcomeUnknown, StoreError
+from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-
-MAX_WRITE_ATTEMPTS: Final = 5
 
 
 class FencingTask:
@@ -158,39 +155,3 @@ class FencingTask:
                     "fencing", detail=f"node {target.node} was fenced by {by}, but this is not recorded yet: {problem}"
                 )
             await self._context.stepped()
-
-
-async def attempt_fencing(
-    context: NodeContext,
-    caller: FenceCaller,
-    device: FenceDevice,
-    node: tuple[int, str],
-    action: str,
-    now: Callable[[], float] = boot_time_s,
-) -> FenceAttempt:
-    """Call a device for the node with this number and name, and return the entry for its history."""
-    at, began = context.wall_time(), now()
-    result = await caller.call(device, *node, action)
-    return FenceAttempt(
-        at=at,
-        device=device.name,
-        action=action,
-        succeeded=result.status == 0,
-        duration_ms=round((now() - began) * 1000),
-        by=context.node,
-        detail=result.failure,
-    )
-
-
-async def record_fence_attempt(context: NodeContext, node: int, attempt: FenceAttempt) -> None:
-    """Add an attempt to the node's fence history. Give up if the store does not respond."""
-    for _ in range(MAX_WRITE_ATTEMPTS):
-        try:
-            if (await context.store.commit(*fence_attempt_transaction(context.view, node, attempt))).succeeded:
-                return
-        except CommitOutcomeUnknown:
-            pass
-        except StoreError as problem:
-            log.retry("fencing", detail=f"the result of a fence device could not be recorded: {problem}")
-            return
-        await context.stepped()

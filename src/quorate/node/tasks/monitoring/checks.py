@@ -30,6 +30,11 @@ class NodeCheckTask:
         self._evaluators: dict[CheckEvaluator, asyncio.Event] = {}
         """The evaluators of the running checks, each with an event that triggers an early run."""
 
+    @property
+    def any_fails(self) -> bool:
+        """True if the last run of a node check has failed here, even if the store does not know that."""
+        return any(evaluator.has_just_failed for evaluator in self._evaluators)
+
     def on_change(self, batch: WatchBatch | None) -> None:
         """Recheck the health check configuration after a store change. `batch` is None after a full reload."""
         self._wake.on_change(batch)
