@@ -18,8 +18,8 @@ from quorate.model.cluster.membership import PowerOffAttestation
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
+from quorate.node.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.node.log import log
-from quorate.node.quorum.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.node.quorum.fenced_pair_state import PairState
 from quorate.runtime.clock import boot_time_s
 

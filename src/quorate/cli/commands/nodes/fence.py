@@ -8,12 +8,13 @@ from typing import NoReturn
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.prompts import prompt
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
-from quorate.cli.terminal import echo, prompt
+from quorate.cli.terminal import echo
 from quorate.model.cluster.fencing import POWER_OFF_TEST_TIMEOUT_S
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.resources.properties import PropertyValue

@@ -32,8 +32,8 @@ from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
+from quorate.node.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.node.log import log
-from quorate.node.quorum.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import StoreError

@@ -28,8 +28,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import POWER_OFF_TEST_TIMEOUT_S, FenceAttempt, PowerOffTest
 from quorate.node.context import NodeContext
+from quorate.node.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.node.log import log
-from quorate.node.quorum.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 
