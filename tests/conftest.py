@@ -100,6 +100,7 @@ TOGETHER = (
     ("test_real_services",),
     ("test_two_nodes",),
     ("test_two_and_light_witness",),
+    ("test_fenced_pair",),
     (
         "test_loopback_cluster",
         "test_health_checks",

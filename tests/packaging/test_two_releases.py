@@ -27,7 +27,7 @@ pytestmark = [
     pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
 ]
 
-RELEASES = {"1.0.0": "8c715fb4f5333702dd525db3ca9f42c1caa239b6", "1.1.0": "8fb6b0e4908fc69b23ebedf5acd2600c5b441a2b"}
+RELEASES = {"1.1.0": "8fb6b0e4908fc69b23ebedf5acd2600c5b441a2b"}
 """The commits of earlier releases. Their packages get the Python and the etcd of the distribution."""
 DATA_DIRECTORY = "/var/lib/postgresql/chosen"
 PREVIOUS, NEWER = "0.1", "0.2"
@@ -81,10 +81,10 @@ def cluster_of(package: Path) -> Iterator[Lab]:
 
 
 def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path, newer: Path) -> None:
-    with cluster_of(package_of("1.0.0", tmp_path)) as lab:
+    with cluster_of(package_of("1.1.0", tmp_path)) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
-        monitor = "quorate alert create monitor --webhook http://127.0.0.1:9/ --alive-every 1h"
+        feature = "quorate cluster maintenance --keep-running --reason switch"
         for number in (3, 2, 1):
             install(lab, number, newer)
             execute(lab, 1, f"quorate group move app --to node{number} --wait")
@@ -92,7 +92,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
             execute(lab, number, "quorate node upgrade --wait")
             assert execute(lab, number, "pgrep -x sleep") == program, "the program runs on"
             assert versions(lab, number)[f"node{number}"] == NEWER
-            assert "upgrade-level" in execute(lab, number, f"! {monitor} 2>&1"), "1.0 would send it alerts"
+            assert "upgrade-level" in execute(lab, number, f"! {feature} 2>&1"), "1.1 would take its groups over"
             for asked in (1, 3):
                 move_to_each(lab, asked)
         bundled = read_binary_version(bundled_etcd())
@@ -100,7 +100,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
         execute(lab, 1, "quorate node restart node2 --wait")
         move_to_each(lab, 2)
         assert "error" not in execute(lab, 1, "quorate status")
-        execute(lab, 1, f"quorate cluster upgrade-level && {monitor}")
+        execute(lab, 1, f"quorate cluster upgrade-level && {feature}")
 
 
 def until_replicated(lab: Lab) -> None:
@@ -168,8 +168,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
                 assert execute(lab, 3, "pidof redis-server") == redis
             sql(lab, f"INSERT INTO written VALUES ({number})")
         execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")
-        if release != "1.0.0":  # its resource host begins at once, and a restart would delay the next attempt by hours
-            until_verified(lab)
+        until_verified(lab)
         for number in (1, 3):
             execute(lab, 2, f"quorate node restart node{number} --wait")
             until_replicated(lab)

@@ -7,9 +7,10 @@ import contextlib
 import json
 import socket
 import ssl
+import sys
 import threading
 from collections.abc import Callable, Iterator
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Final
 
@@ -20,18 +21,25 @@ from quorate.runtime.overriding import override
 SYSTEM: Final = "/redfish/v1/Systems/1"
 
 
-class Controller(HTTPServer):
+class Controller(ThreadingHTTPServer):
     """The management controller of one machine, with the part of Redfish that switches it."""
 
     def __init__(self, directory: Path, listener: socket.socket, switch_off: Callable[[], object]) -> None:
         super().__init__(listener.getsockname(), Request, bind_and_activate=False)
         self.socket.close()
         self.switch_off = switch_off
+        self.switch_on: Callable[[], object] = lambda: None
         files, tls = certificates(directory), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(files.certificate, files.key)
-        self.socket = tls.wrap_socket(listener, server_side=True)
+        self.socket = tls.wrap_socket(listener, server_side=True, do_handshake_on_connect=False)
         self.password, self.power = "the password", "On"
         self.resets: list[str] = []
+
+    @override
+    def handle_error(self, *_: object) -> None:
+        """Ignore a client that was killed or has lost power."""
+        if not isinstance(sys.exception(), OSError):
+            raise  # noqa: PLE0704 - the server calls this while it handles the error
 
     @property
     def parameters(self) -> dict[str, str]:
@@ -42,6 +50,7 @@ class Controller(HTTPServer):
 
 class Request(BaseHTTPRequestHandler):
     server: Controller  # type: ignore[mutable-override]
+    timeout = 10
 
     def do_GET(self) -> None:
         actions = {"#ComputerSystem.Reset": {"target": f"{SYSTEM}/Actions/ComputerSystem.Reset"}}
@@ -52,8 +61,7 @@ class Request(BaseHTTPRequestHandler):
         reset = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["ResetType"]
         if self._is_allowed():
             self.server.resets.append(reset)
-            if reset == "ForceOff":
-                self.server.switch_off()
+            (self.server.switch_off if reset == "ForceOff" else self.server.switch_on)()
             self.server.power = "Off" if reset == "ForceOff" else "On"
             self._answer(200, {})
 

@@ -10,19 +10,16 @@ import contextlib
 import os
 import re
 import secrets
-import socket
 import subprocess
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
+from real_nodes.fence_devices import listen_on_client
 from real_nodes.readiness import check_no_false_warning
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, TIMEOUT_S, WATCHDOG, Machines, virtual_machines
 from servers.redfish import running_controller
-
-from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK
 
 pytestmark = ON_VIRTUAL_MACHINES
 
@@ -299,25 +296,14 @@ def test_group_moves_after_a_power_loss_and_the_boot_activates_no_volume(machine
     check_only_writer(machines, second)
 
 
-def listen_on_client(machines: Machines) -> socket.socket:
-    """Return a socket in the network that is never cut."""
-    client = machines.lab.machine(CLIENT_MACHINE_NAME)
-    script = f"""from socket import *
-listener = create_server(("{CONTROL_NETWORK.address(client.host)}", 0))
-send_fds(socket(fileno=0), [b"."], [listener.fileno()])"""
-    ours, theirs = socket.socketpair()
-    with ours, theirs:
-        command = machines.lab.backend.command(client, (sys.executable, "-c", script))
-        subprocess.run(command, stdin=theirs.fileno(), check=True)
-        return socket.socket(fileno=socket.recv_fds(ours, 1, 1)[1][0])
-
-
 def test_group_that_requires_fencing_moves_when_debians_agent_has_switched_the_owner_off(
     machines: Machines, tmp_path: Path
 ) -> None:
     first, second = settle(machines)
     move(machines, second)
-    with running_controller(tmp_path, listen_on_client(machines), lambda: machines.lab.power_off(second)) as controller:
+    with running_controller(
+        tmp_path, listen_on_client(machines.lab), lambda: machines.lab.power_off(second)
+    ) as controller:
         given = [f"--set={name}={value}" for name, value in controller.parameters.items()]
         (password := tmp_path / "password").write_text(controller.password)
         given += ["--secret-file", f"password={password}"]
