@@ -12,6 +12,7 @@ from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.pair_waits import STATUS_INTERVAL_S, FenceWait
 from quorate.core.fencing.targets import MAX_RECORDED_FENCE_ATTEMPTS, FenceLevel, fence_action, level_name
 from quorate.core.quorum.fenced_pair import is_paired
+from quorate.model.base import replace
 from quorate.model.cluster.fenced_pair import FencePlan, PairTicket, SurvivorRecord
 from quorate.model.cluster.fencing import FenceAttempt
 from quorate.model.cluster.membership import PowerOffAttestation
@@ -102,7 +103,9 @@ class PairFencer:
                 return
             wait = FenceWait(ticket.plan, boot_time_s())
 
-    async def _try_levels(self, ticket: PairTicket, levels: Iterable[FenceLevel]) -> tuple[Problem, ...]:
+    async def _try_levels(
+        self, ticket: PairTicket, levels: Iterable[FenceLevel], *, on_request: bool = False
+    ) -> tuple[Problem, ...]:
         """Call each level until one succeeds. Return () then, else an error for each level."""
         peer, incarnations, problems = self.peer, self._known_incarnations(), list[Problem]()
         for level in levels:
@@ -119,6 +122,8 @@ class PairFencer:
                     break
             else:
                 proof = PowerOffAttestation(kind="fenced", by=level_name(level), at=self._context.wall_time())
+                if on_request:  # only an operator's proof counts while failover is suspended
+                    proof = replace(proof, kind="confirmed", by=f"an operator with {proof.by}")
                 self.powered_off = ticket.id, SurvivorRecord(attestation=proof, incarnations=incarnations)
                 log.warning("fenced pair", detail=f"{peer.name} was fenced by {proof.by}")
                 return ()
@@ -178,7 +183,7 @@ class PairFencer:
         assert ticket is not None
         self._audits.append(audit)
         if confirmation is None:
-            return await self._try_levels(ticket, ticket.plan.levels)
+            return await self._try_levels(ticket, ticket.plan.levels, on_request=True)
         self.powered_off = ticket.id, SurvivorRecord(attestation=confirmation, incarnations=self._known_incarnations())
         return ()
 

@@ -14,7 +14,11 @@ from typing import Final
 
 from quorate.adapters.encryption import Keyring
 from quorate.control.local_time import format_local_time
-from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S, STORE_OUTAGE_PROBLEM_CODES
+from quorate.control.queries.stale_data import (
+    CACHE_STALE_AFTER_S,
+    STORE_OUTAGE_PROBLEM_CODES,
+    STRANDED_PAIR_PROBLEM_CODES,
+)
 from quorate.core.alerts.cluster_alerts import NotificationPhase, alert_for_problem, with_delivery_result
 from quorate.core.alerts.local_alerts import (
     ALERT_DELAY_AFTER_BOOT_S,
@@ -115,7 +119,11 @@ class LocalAlertTask:
             "causes of an alert"
         ):  # the same error can have stopped the ordinary alerts
             errors = (one for one in self._causes() if one.severity is Severity.ERROR)
-            cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_PROBLEM_CODES, default=None)
+            cause = max(
+                errors,
+                key=lambda one: (one.code in STRANDED_PAIR_PROBLEM_CODES, one.code in STORE_OUTAGE_PROBLEM_CODES),
+                default=None,
+            )
         others = [spec for spec in context.nodes() if spec.node != context.node]
         details = (
             describe_local_state(context.view, others, context.report, now_s) if context.report is not None else []
