@@ -30,14 +30,14 @@ def require(name: str, programs: Sequence[str], packages: str) -> None:
 
 
 @contextlib.contextmanager
-def machines(name: str) -> Iterator[Scenario]:
-    """Make a lab with three nodes on which Quorate does not run. Remove the lab at the end, also after a signal."""
+def machines(name: str, nodes: int = len(NODES)) -> Iterator[Scenario]:
+    """Make a lab on which Quorate does not run. Remove the lab at the end, also after a signal."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     directory = default_directory(name)
     destroy_lab(directory)
     try:
-        yield Scenario(Lab.create(name, len(NODES), "default", namespaces=True), lambda _: None)
+        yield Scenario(Lab.create(name, nodes, "default", namespaces=True), lambda _: None)
     finally:
         destroy_lab(directory)
 

@@ -53,6 +53,7 @@ totem {{
 }}
 quorum {{
     provider: corosync_votequorum
+    two_node: {two_node:d}
 }}
 system {{
     sched_rr: no
@@ -107,12 +108,13 @@ class Pacemaker:
     def __init__(self, scenario: Scenario, token: str) -> None:
         self._scenario, self._lab = scenario, scenario.lab
         self._shared = self._lab.directory / SHARED_DIRECTORY
+        self._names = [machine.name for machine in self._lab.plan.node_machines]
         nodes = ""
         for machine in self._lab.plan.node_machines:
             links = [f"ring{n}_addr: {network.address(machine.host)}" for n, network in enumerate(CLUSTER_NETWORKS)]
             nodes += "\n".join(("node {", f"name: {machine.name}", f"nodeid: {machine.number}", *links, "}\n"))
         (self._shared / "corosync.conf").write_text(
-            COROSYNC.format(shared=SHARED_MOUNT_POINT, nodes=nodes, token=token)
+            COROSYNC.format(shared=SHARED_MOUNT_POINT, nodes=nodes, token=token, two_node=len(self._names) == 2)
         )
         for name, text in (("fence/fence_bench", FENCE_AGENT), ("ocf/bench/server", SERVER_AGENT)):
             (self._shared / name).parent.mkdir(parents=True)
@@ -120,14 +122,14 @@ class Pacemaker:
             (self._shared / name).chmod(0o755)
         self._run("corosync-keygen", "--key-file", f"{SHARED_MOUNT_POINT}/key")
 
-    def form(self) -> float:
-        """Start three nodes and the web server. Return the seconds until all nodes were online."""
+    def form(self, configuration: str = CONFIGURATION) -> float:
+        """Start the nodes and the web server. Return the seconds until all nodes were online."""
         began_s = time.monotonic()
-        for node in NODES:
+        for node in self._names:
             start(self._lab, node, *shell_command(BOOT))
         self._until_all_online()
         took_s = time.monotonic() - began_s
-        self._add(CONFIGURATION)
+        self._add(configuration)
         return took_s
 
     def measure_idle(self, seconds: float) -> None:
@@ -219,9 +221,13 @@ class Pacemaker:
 
     def _power_loss(self, *, is_dc: bool) -> float:
         owner = self._nodes()[0 if is_dc else 1]
+        return self.lose(owner, partial(self._lab.power_off, owner), partial(self._lab.power_on, owner, program=None))
+
+    def lose(self, owner: str, fail: Callable[[], object], power_on: Callable[[], object]) -> float:
+        """Let the owner fail so that it ends up off, and bring it back. Return the outage in milliseconds."""
         self._place(owner)
-        found_ms = outage_ms(self._scenario, lambda: self._lab.power_off(owner))
-        self._lab.power_on(owner, program=None)
+        found_ms = outage_ms(self._scenario, fail)
+        power_on()
         start(self._lab, owner, *shell_command(BOOT))
         self._until_all_online()
         self._settle()
@@ -263,7 +269,7 @@ class Pacemaker:
         return [node.attrib["name"] for node in online if node.get("pending") == "false"]
 
     def _until_all_online(self) -> None:
-        self._scenario.wait_until("three nodes are online", lambda: len(self._nodes()) == len(NODES), TIMEOUT_S)
+        self._scenario.wait_until("all nodes are online", lambda: len(self._nodes()) == len(self._names), TIMEOUT_S)
 
     def _dummies(self, node: str) -> int:
         """Return how many Dummy resources run on a node. To count their files disturbs Pacemaker less than to ask."""

@@ -14,7 +14,7 @@ OF_FAILURES: Final = (
     "process_failures",
 )
 OF_SERVICES: Final = ("copies", "day_two", "replicated_database", "shares", "disks_and_addresses", "upgrade", "flood")
-OF_OTHER_CLUSTERS: Final = ("keepalived", "pacemaker", "patroni")
+OF_OTHER_CLUSTERS: Final = ("keepalived", "pacemaker", "patroni", "fenced_pair")
 ON_VIRTUAL_MACHINES: Final = ("replicated_disk",)
 OF_COSTS: Final = tuple(
     one.name

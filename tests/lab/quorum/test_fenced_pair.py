@@ -10,8 +10,6 @@ from real_nodes.fenced_clusters import MOUNT_POINT, TIMEOUT_S, FencedCluster, fe
 from real_nodes.made_labs import group_names, quorate, shown, state_directory
 from real_nodes.under_watch import until
 
-from quorate.lab.scenario import GROUP_NAME
-
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("fence-agents"), pytest.mark.timeout(600)]
 
 
@@ -51,7 +49,8 @@ def test_disk_moves_after_a_power_loss_and_the_survivor_can_reboot_alone(pair: F
         pair.devices.power_off(1)  # usually before etcd has removed the other vote
         pair.devices.power_on(1)
         pair.until_alone(1)
-        pair.scenario.cli(1, "group", "start", GROUP_NAME, "--wait")
+        pair.until_answering("node1")
+        until("the disk is mounted", lambda: MOUNT_POINT in pair.execute("node1", "cat", "/proc/mounts"))
         check_nothing_lost({"kept"} - {pair.execute("node1", "cat", f"{MOUNT_POINT}/file").strip()})
 
 

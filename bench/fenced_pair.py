@@ -1,0 +1,140 @@
+"""Measure clusters that rely on fencing, with Debian's fence_redfish. Prints one line per figure.
+
+    sudo .venv/bin/python bench/fenced_pair.py [--runs 3] [--silence 300] [--faults 100] [--seed N]
+
+A value of 0 leaves that measurement out. The management controllers are simulated, and cut the power at once. The
+times include the start of the web server. Quorate's group also mounts a file system.
+
+Pacemaker has `two_node`, a token time of 1 s, the same devices, and a `priority-fencing-delay` of 5 s, which is the
+shortest turn of a fenced pair.
+"""
+
+from __future__ import annotations
+
+import argparse
+import random
+import re
+import sys
+import time
+from collections.abc import Callable
+from functools import partial
+
+from real_nodes.fence_devices import Devices, fence_devices
+from real_nodes.fenced_clusters import FencedCluster, fenced_cluster, run_random_faults, watched
+from real_nodes.made_labs import shown
+
+from figures import exit_status, report, report_runs, sized
+from other_clusters import machines, outage_ms, require
+from pacemaker import CONFIGURATION, SHORT_TOKEN, Pacemaker
+from quorate.core.fencing.pair_waits import MIN_TURN_S
+from quorate.lab import outages
+from quorate.lab.scenario import GROUP_NAME, prepend_venv_to_path
+
+LOSSES: dict[str, Callable[[Devices], object]] = {
+    "loses power": lambda devices: devices.power_off(2),
+    "hangs": lambda devices: devices.lab.freeze(2),
+}
+
+
+def report_gap(cluster: FencedCluster, name: str) -> None:
+    """Report the longest wait of the client. `undisturbed` has checked that one process has answered every probe."""
+    gap_ms = outages.longest_outage_ms(outages.read_probes(cluster.scenario.record_path))
+    report(f"{name}: longest time between two responses", gap_ms, "ms", note="no restart, no failed probe")
+
+
+def measure_silence(length_s: float) -> None:
+    """Take both cluster networks of three nodes down."""
+    with fenced_cluster("bench-silence", 3) as cluster:
+        cluster.prove_devices()
+        cluster.scenario.cli(1, "cluster", "set", "without_majority=keep_running")
+        cluster.add_web_with_file_system()
+        with watched(cluster), cluster.undisturbed():
+            cluster.lab.partition_all(("a", "b"))
+            time.sleep(length_s)
+            cluster.repair()
+        report_gap(cluster, f"keep_running, all cluster networks silent for {length_s:g} s")
+
+
+def measure_losses(runs: int) -> None:
+    """Let a pair lose its idle node, and its owner."""
+    with fenced_cluster("bench-pair", 2) as pair:
+        pair.begin_pair()
+        pair.add_web_with_file_system()
+        with watched(pair), pair.undisturbed():
+            pair.devices.power_off(1)
+            pair.until_alone(2)
+            pair.repair()
+        report_gap(pair, "fenced pair, the idle node loses power")
+        bound_ms = 1000 * shown(pair.lab, "status")["takeover_bound_s"]
+        for name, fail in LOSSES.items():
+            found = list[float]()
+            for _ in range(runs):
+                found.append(outage_ms(pair.scenario, partial(fail, pair.devices)))
+                pair.repair()
+                pair.scenario.cli(1, "group", "move", GROUP_NAME, "--to", "node2", "--wait")
+            report_runs(f"fenced pair, the owner {name}", found, "ms", bound_ms, bound_ms)
+
+
+def measure_faults(count: int, seed: int) -> None:
+    """Inject random faults. Two owners, or a lost commit, end the benchmark with an error."""
+    with fenced_cluster("bench-faults", 2) as pair:
+        pair.begin_pair()
+        counts = run_random_faults(pair, count, seed)
+    note = f"seed {seed}; none of {counts['acknowledged']} commits lost"
+    for name in ("both off", "operator needed"):
+        report(f"fenced pair with PostgreSQL, {count} random faults: {name}", counts[name], "times", note=note)
+
+
+def pair_configuration(devices: Devices) -> str:
+    """Return Pacemaker's configuration with one device for each node. The owner wins a partition."""
+    stonith = ""
+    for node, controller in devices.controllers.items():
+        values = controller.parameters | {
+            "password": controller.password,
+            "pcmk_host_list": f"node{node}",
+            "pcmk_host_argument": "none",
+        }
+        pairs = "".join(f'<nvpair id="{name}{node}" name="{name}" value="{value}"/>' for name, value in values.items())
+        settings = f'<instance_attributes id="settings{node}">{pairs}</instance_attributes>'
+        stonith += f'<primitive id="bmc{node}" class="stonith" type="fence_redfish">{settings}</primitive>'
+    delay = f'<nvpair id="delay" name="priority-fencing-delay" value="{MIN_TURN_S:g}s"/>'
+    priority = '<meta_attributes id="meta"><nvpair id="priority" name="priority" value="10"/></meta_attributes>'
+    text = re.sub(r'<primitive id="fence".*?</primitive>', stonith, CONFIGURATION, flags=re.DOTALL)
+    return text.replace("</cluster_property_set>", f"{delay}</cluster_property_set>").replace(
+        "</group>", f"{priority}</group>"
+    )
+
+
+def measure_pacemaker(runs: int) -> None:
+    """Let a pair with Pacemaker lose its owner."""
+    require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
+    with machines("bench-pacemaker-pair", 2) as scenario, fence_devices(scenario.lab) as devices:
+        cluster = Pacemaker(scenario, SHORT_TOKEN)
+        cluster.form(pair_configuration(devices))
+        for name, fail in LOSSES.items():
+            found = [cluster.lose("node2", partial(fail, devices), partial(devices.power_on, 2)) for _ in range(runs)]
+            report_runs(f"fenced pair, the owner {name} [Pacemaker]", found, "ms")
+
+
+def main() -> None:
+    """Run the benchmark."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--runs", type=int, default=sized(3, 1))
+    parser.add_argument("--silence", type=float, default=sized(300.0, 5.0))
+    parser.add_argument("--faults", type=int, default=sized(100, 1))
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6))
+    options = parser.parse_args()
+    prepend_venv_to_path()
+    require("fence_redfish", ("fence_redfish",), "fence-agents")
+    if options.silence:
+        measure_silence(options.silence)
+    if options.faults:
+        measure_faults(options.faults, options.seed)
+    if options.runs:
+        measure_losses(options.runs)
+        measure_pacemaker(options.runs)
+
+
+if __name__ == "__main__":
+    main()
+    sys.exit(exit_status())
