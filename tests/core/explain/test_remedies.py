@@ -26,7 +26,9 @@ def without_third(
 ) -> Cluster:
     """Return three nodes of which the third is not up."""
     cluster = Cluster()
-    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3))
+    cluster.put(
+        keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3, functional_level=PROTOCOL_RELEASE)
+    )
     cluster.member(3, up=False)
     cluster.put(keys.NODE_FAILURES + "3", NodeFailureHistory(last_counted="3.a", failures=(1000.0,) * failures))
     if asks:

@@ -54,7 +54,10 @@ def reported_software(view: ClusterView, node: int) -> SoftwareInfo:
 
 def active_software(view: ClusterView, without: int = 0) -> tuple[SoftwareInfo, ...]:
     """Return the software of all nodes that are up, except the node `without`."""
-    return tuple(reported_software(view, node) for node in sorted(view.authority.up()) if node != without)
+    release = max(functional_level(view), SoftwareInfo().release)  # an older node would not have been admitted
+    unreported = SoftwareInfo(release=release, lowest_release=release - 1)
+    nodes = sorted(view.authority.up().keys() - {without})
+    return tuple(view.software[node].record if node in view.software else unreported for node in nodes)
 
 
 def functional_level(view: ClusterView) -> int:

@@ -14,6 +14,8 @@ from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 VERSION: Final = "1.1.0"
 PROTOCOL_RELEASE: Final = 5
 MIN_COMPATIBLE_RELEASE: Final = 4
+MIN_BACKUP_LEVEL: Final = 3
+"""The functional level of 1.0.0. Its backups stay readable, although its nodes cannot join."""
 
 
 class SoftwareInfo(Value, frozen=True, kw_only=True):
