@@ -70,6 +70,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "node restart node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node upgrade node1": (),
     "group move --cancel spare": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
+    "fence test pdu --power-off node2": (),  # last, because it needs an idle node
     "group create new": ("group new gets the owner node2",),
     "group delete idle --force": (),
     "group depends-on web [spare]": (),
@@ -229,6 +230,10 @@ def test_preview_changes_nothing_and_shows_what_would_stop_start_or_move(line: C
     before = line.world.engine.engine.revision
     wrong: list[str] = []
     for given, expected in PREVIEWS.items():
+        if "--power-off" in given:
+            line.run("group", "stop", "spare")
+            line.do(line.world.report_desired_states("spare"))
+            before = line.world.engine.engine.revision
         command = [word for part in given.split() for word in words.get(part, [part])]
         shown = line.run(*command, "--dry-run")
         assert line.world.engine.engine.revision == before, given

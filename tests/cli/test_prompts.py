@@ -8,11 +8,17 @@ from pathlib import Path
 from in_memory.command_line import command_line
 
 import quorate.cli
+from quorate.model import keys
+from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
 
 
 def test_command_without_a_terminal_is_refused_and_names_the_option(tmp_path: Path) -> None:
     with command_line(tmp_path) as line:
-        printed = line.run("node", "confirm-off", "node1", status=2)
+        silent = MemberRecord(
+            node=2, state="up", incarnation="2.a", suspicion=SuspicionRecord(id="s", author=1, epoch=1)
+        )
+        line.do(line.world.put((keys.member_key(2), silent)))
+        printed = line.run("node", "confirm-off", "node2", status=2)
         assert "question_not_answered" in printed
         assert "--yes" in printed
         backup = ("cluster", "backup", "--to", str(tmp_path / "backup"), "--passphrase")

@@ -9,31 +9,39 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import ClassVar, Final
+from typing import ClassVar, Final, cast
+
+from in_memory.fenced_nodes import Records, devices, fenced_pair, kept_running, paired
 
 from decisions.group_stage import GroupStage
 from decisions.replay import Verb
 from decisions.statements import Event, Truth
 from decisions.written_fields import seconds
+from quorate.control.execution.context import Context
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.queries.explain import explain_group_view, explain_node_view, explain_resource_view
+from quorate.control.queries.forecast import preview_node_loss
 from quorate.control.queries.incidents import list_incidents, show_incident
+from quorate.control.queries.quorum import show_quorum
 from quorate.control.queries.stale_data import store_outage_problem
 from quorate.control.queries.status import cluster_status
 from quorate.core.alerts.cluster_alerts import AlertTracker, due_notifications, with_delivery_result
 from quorate.core.incidents.recorder import IncidentRecorder
+from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.node_deletion import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.membership import JoinRequest, SuspicionRecord
-from quorate.model.cluster.nodes import ClusterSpec, EvictedNode, NodeSpec
+from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeSpec
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStorageStatus
 from quorate.model.records import Delete
 from quorate.model.resources.health_check import HealthCheckResult
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord
 from quorate.model.resources.workload import ResourceFlags
@@ -106,6 +114,8 @@ class ReaderStage(GroupStage):
 
     # ---------------------------------------------------------------- ReadContext
 
+    prevents_quorum = False
+
     @property
     def node(self) -> int:
         return min(self.view.authority.up())
@@ -118,7 +128,8 @@ class ReaderStage(GroupStage):
         return self.cluster.now - self._cut_off_s if self._cut_off_s else 0.02
 
     def store_problems(self) -> tuple[Problem, ...]:
-        return tuple(filter(None, [store_outage_problem(self.cache_age_s(), lease_over=True)]))
+        kept = self.node in self.view.observed.kept_running_nodes
+        return tuple(filter(None, [store_outage_problem(self.cache_age_s(), lease_over=True, keeps_running=kept)]))
 
     def vote_change_blocker(self) -> str:
         return ""
@@ -294,6 +305,46 @@ class ReaderStage(GroupStage):
         self.cluster.put(keys.node_status_key(node, "quorum"), status)
         return ()
 
+    # ---------------------------------------------------------------- nodes that keep running
+
+    def _put_all(self, records: Records) -> Iterable[str]:
+        for record in records:
+            self.cluster.put(*record)
+        self.view.authority.expulsions_left = remaining_expulsions(self.view, self.cluster.wall_s())
+        return ()
+
+    def pair(self) -> Iterable[str]:
+        return self._put_all(fenced_pair(self.view))
+
+    def cannot_fence(self, name: str, error: str) -> Iterable[str]:
+        self._happens("cannot fence", name)
+        return self._put_all([paired(self.view, self._number(name), error)])
+
+    def keep_running(self) -> Iterable[str]:
+        spec = replace(self.view.cluster_spec, without_majority="keep_running")
+        return self._put_all([(keys.SPEC_CLUSTER, spec), *devices(*self.view.nodes), *kept_running(self.view)])
+
+    def network_maintenance(self) -> Iterable[str]:
+        self._happens("maintained", "cluster")
+        maintenance = Maintenance(author="ann", reason="new switches", since=format_rfc3339(self.wall_time_s()))
+        intent = ClusterIntent(maintenance=maintenance, keep_running=True)
+        return self._put_all([(keys.INTENT_CLUSTER, intent), *kept_running(self.view)])
+
+    def falls_silent(self, name: str) -> Iterable[str]:
+        """The node is suspected, and no device fences it."""
+        self._happens("lost", name)
+        self._happens("not fenced", name)
+        node, suspicion = self._number(name), SuspicionRecord(id="s", author=self.node, epoch=1, silent_ms=500)
+        return self._put_all(
+            [(keys.member_key(node), replace(self.view.authority.members[node].record, suspicion=suspicion))]
+        )
+
+    def loses_majority(self, name: str) -> Iterable[str]:
+        self._happens("without majority", name)
+        self._cut_off_s = self.cluster.now
+        self.view.observed = replace(self.view.observed, kept_running_nodes=frozenset({self._number(name)}))
+        return ()
+
     # ---------------------------------------------------------------- replicas
 
     def has_replicas(self, name: str) -> Iterable[str]:
@@ -374,6 +425,12 @@ class ReaderStage(GroupStage):
         }
         return _lines(queries[kind](self, name))
 
+    def quorum(self) -> Iterable[str]:
+        return _lines(show_quorum(cast("Context", self)))
+
+    def what_if(self, names: str) -> Iterable[str]:
+        return _lines(preview_node_loss(self, names))
+
     def incidents(self) -> Iterable[str]:
         return _lines(list_incidents(self, UNPAGINATED_REQUEST, ""))
 
@@ -387,6 +444,8 @@ class ReaderStage(GroupStage):
 
     verbs: ClassVar[tuple[Verb, ...]] = (
         Verb("quorate status", status),
+        Verb("quorate quorum show", quorum),
+        Verb("quorate what-if --node-loss {names}", what_if),
         Verb("quorate explain {kind} {name}", explain),
         Verb("quorate incident list", incidents),
         Verb("quorate incident show", incident),
@@ -409,6 +468,12 @@ class ReaderStage(GroupStage):
         Verb("{name} asks to join", asks_to_join),
         Verb("all nodes are shut down, and start again without {missing}", all_start_again),
         Verb("a light witness", light_witness),
+        Verb("a fenced pair", pair),
+        Verb("{name} cannot fence: {error...}", cannot_fence),
+        Verb("all nodes keep running", keep_running),
+        Verb("ann begins a maintenance with --keep-running", network_maintenance),
+        Verb("{name} falls silent", falls_silent),
+        Verb("{name} loses the majority", loses_majority),
         Verb("{name} does not reach the witness: {error...}", asks_witness),
         Verb("{name} has replicas", has_replicas),
         Verb("the data of {name} are on {names...}", copied),

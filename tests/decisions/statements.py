@@ -179,6 +179,7 @@ def _group_row(t: Truth, group: str, state: str, node: str) -> bool:
     return {
         "online": t.runs(group, node),
         "failed": t.has_failed(group, node) or t.last(node, LIVES) == "lost",
+        "unknown": bool(t.times("not fenced", node) and t.came_online(group, node)),
         "suspended": bool(t.times("cut off", node)),
         "starting": "offline" in states and any(one.is_replicated for one in t.members(group)) and not t.has_data(node),
         "partly online": states == {"online", "offline"},
@@ -192,6 +193,7 @@ def _node_row(t: Truth, node: str, state: str, groups: str) -> bool:
     expected = {"paused": {"paused"}, "drained": {"paused", "draining"}}.get(t.asked(node), {"up"})
     expected = {"suspended"} if t.times("cut off", node) else expected if t.is_up(node) else {"down"}
     expected = {"joining"} if t.is_joining(node) else expected
+    expected = {"unreachable"} if t.times("not fenced", node) else expected
     return state in expected and runs <= set(each(groups)) and not elsewhere
 
 
@@ -201,6 +203,7 @@ def _replica_is(t: Truth, node: str, role: str) -> bool:
         "primary": t.runs(t.group, node) or t.has_failed(t.group, node),
         "down": not t.is_up(node),
         "incomplete": not t.times("copied", node),
+        "unreachable": t.has_data(node) or bool(t.times("not fenced", node)),
         "stalled": is_stalled,
     }.get(role, t.has_data(node))
 
@@ -238,6 +241,10 @@ def _has_no_target(t: Truth, node: str, groups: str) -> bool:
     return all(t.states(group, node) != {"offline"} for group in each(groups)) and (
         all(stuck) or bool(t.times("maintained", node))
     )
+
+
+def _can_be_fenced(t: Truth, node: str) -> bool:
+    return not (t.times("maintained", "cluster") or any(t.times("cannot fence", n) for n in t.nodes() if n != node))
 
 
 def _utc_s(text: str) -> float:
@@ -334,7 +341,8 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"{N} was in the cluster before the cluster went down": lambda t, n: t.last(n, LIVES) == "shut down",
     r"the group will start on {N}": lambda t, n: t.are_best([n]),
     r"{N} does not reach the light witness": lambda t, n: t.times("misses the witness", n),
-    r"{N} (?:has no lease|is suspended|knows)": lambda t, n: t.times("cut off", n),
+    r"{N} (?:has no lease|is suspended)": lambda t, n: t.times("cut off", n),
+    r"{N} knows": lambda t, n: t.times("cut off", n) or t.times("without majority", n),
     r"no fence device can power off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
     r"(\d+) of (\d+) nodes? up": lambda t, up, of: (int(up), int(of)) == (sum(map(t.is_up, t.nodes())), len(t.nodes())),
     r"(\d+) of (\d+) groups? online": lambda t, online, of: (
@@ -343,6 +351,27 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(\d+) of (\d+) voters up, (\d+) needed; ([\w ]+)": _voters,
     r"voters up: (\d+) of (\d+)": lambda t, up, of: _voters(t, up, of, up, "none may fail"),
     r"(?:^  coordinator +|ms old, from ){N}": lambda t, n: n == min(filter(t.is_up, t.nodes()), key=t.number),
+    # nodes that keep running
+    r"{G} may still run on {N}": lambda t, g, n: _group_row(t, g, "unknown", n),
+    r"It may still run {Gs}\.": lambda t, gs: all(_group_row(t, g, "unknown", t.subject) for g in each(gs)),
+    r"{N} (?:is unreachable|may have failed|can fail over until the node is off)": lambda t, n: t.times(
+        "not fenced", n
+    ),
+    r"{N} does not hear it": lambda t, n: t.is_up(n) and not t.is_up(t.subject),
+    r"{N} has no majority": lambda t, n: t.times("without majority", n),
+    r"{N} cannot fence the other node": lambda t, n: t.times("cannot fence", n),
+    r"the cluster is in maintenance since (\d\d:\d\d)": lambda t, at: t.is_time(
+        f" at {at}", t.times("maintained", "cluster")
+    ),
+    r"In a partition, {N} wins": lambda t, n: n == max(t.nodes(), key=t.load),
+    r"^  {N}  +node  +up  +yes  +(kept|lost)": lambda t, n, quorum: _can_be_fenced(t, n) == (quorum == "kept"),
+    r"one of these voters: {Ns}": lambda t, ns: each(ns) == [n for n in t.nodes() if _can_be_fenced(t, n)],
+    r"If {N} is lost, no group can": lambda t, n: not _can_be_fenced(t, n),
+    # forecasts: the subject is the lost node
+    r"^preview: the loss of {Ns}": lambda t, ns: each(ns) == t.subject.split(","),
+    r"group {G} cannot start until it is confirmed": lambda t, g: (
+        t.runs(g, t.subject) and not _can_be_fenced(t, t.subject)
+    ),
     # replicas
     r"the replica of resource \S+ on (?:node )?{N} has a problem": lambda t, n: t.times("replica fails", n),
     r"the replica of resource \S+ on {N} is not in sync|^  {N}  +incomplete$": lambda t, *ns: (
@@ -392,8 +421,8 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     # tables
     r"^  {G}  +([a-z]+(?: [a-z]+)?)  +o\w+line  +{N}(?:  | →)": _group_row,
-    r"^  {G}  +(o\w+line|failed|on hold|suspended|st\w+ing|partly online)  +(?! |o\w+line)": lambda t, g, state: (
-        _group_row(t, g, state, t.subject)
+    r"^  {G}  +(o\w+line|failed|on hold|suspended|unknown|st\w+ing|partly online)  +(?! |o\w+line)": (
+        lambda t, g, state: _group_row(t, g, state, t.subject)
     ),
     r"^  {G}  +(as choice \d|no)  ": lambda t, g, can: replace(t, group=g).may_run(t.subject) == (can != "no"),
     r"^  \d+  +{N}  +([a-z]+)  +\S+(?: voter)?  +(-|{Gs})  ": lambda t, n, state, groups, _: _node_row(

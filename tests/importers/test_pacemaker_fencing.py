@@ -130,3 +130,16 @@ def test_a_device_loses_the_method_that_confirms_a_reboot_too_early() -> None:
     result = from_pacemaker(cib(device("f", "pcmk_host_list=n1 ip=10.0.9.1 method=cycle", "fence_ipmilan")))
     assert result.configuration.fence_devices["f"].parameters == {"ip": "10.0.9.1"}
     assert result.codes == {"fence_method_unsafe"}
+
+
+@pytest.mark.parametrize(("fenced", "code"), [("n1,n2", "fenced_pair"), ("n1", "witness")])
+def test_a_fenced_pair_is_proposed_only_if_both_nodes_have_a_device(fenced: str, code: str) -> None:
+    result = from_pacemaker(cib(device("f", f"pcmk_host_list={fenced}"), nodes="n1 n2"))
+    assert result.codes & {"fenced_pair", "witness"} == {code}
+
+
+@pytest.mark.parametrize(("policy", "code"), [("freeze", "freeze"), ("ignore", "quorum_policy")])
+def test_quorum_policy_is_reported_and_leaves_the_file_fit_for_a_new_cluster(policy: str, code: str) -> None:
+    resources = device("f", "pcmk_host_list=n1,n2,n3")
+    result = from_pacemaker(cib(resources, options=f"no-quorum-policy={policy}"))
+    assert (result.codes, result.configuration) == ({code}, from_pacemaker(cib(resources)).configuration)

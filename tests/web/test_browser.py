@@ -17,6 +17,7 @@ import uvicorn
 from axe_playwright_python.async_playwright import Axe  # type: ignore[import-untyped]
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import add_past
+from in_memory.fenced_nodes import strand
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_soak import first
 from playwright.async_api import Browser, Locator, Page, ViewportSize, async_playwright, expect
@@ -52,7 +53,7 @@ PAGES = (
     "/settings/group/web/priority", "/settings/group/web/several", "/availability", "/alerts", "/alerts/add",
     "/alerts/ops/change", "/drills", "/drills/begin/drain", "/drills/begin/crash", "/users", "/users/add", "/fencing",
     "/fencing/add", "/resources/web%2Fsite/change", "/resources/web%2Fsite/log", "/readiness", "/validation",
-    "/backups", "/configuration", "/configuration/edit", "/checks/add", "/groups/web/backups",
+    "/backups", "/configuration", "/configuration/edit", "/checks/add", "/groups/web/backups", "/cluster/maintenance",
 )  # fmt: skip
 COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2&template=program")
 """Pages that have every colour of the style sheet."""
@@ -409,3 +410,13 @@ async def test_typed_text_is_sent_when_the_console_responds_again(window: Window
         await proxy.restore()
         await expect(page.locator(".steps [aria-current]")).to_contain_text("Nodes")
         await expect(page.locator("aside")).to_contain_text("quorate group create shop")
+
+
+async def test_stranded_node_of_a_pair_takes_a_confirmation_although_the_page_is_stale(window: Window) -> None:
+    pair = await strand(window.world)
+    await window.open("/")
+    await window.page.locator("a[data-stranded]").click()
+    await window.page.locator("[name=typed_name]").fill("node2")
+    await window.page.get_by_role("button", name="Confirm that node2 is off").click()
+    await expect(window.page.locator("[name=typed_name]")).to_have_count(0)
+    assert pair.calls == ["confirmed"]

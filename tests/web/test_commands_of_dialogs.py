@@ -29,6 +29,7 @@ DIALOGS = (
     *("/checks/add", "/checks/gateway/change", "/checks/gateway/delete", "/configuration/edit"),
     *("/cluster/confirm-old-cluster-off", "/fencing/add", "/fencing/pdu/change", "/fencing/pdu/delete"),
     *("/alerts/add", "/alerts/ops/change", "/alerts/ops/delete"),
+    *("/fencing/pdu/power-off/node2", "/cluster/maintenance?keep_running=yes"),
     *("/cluster/resume-failover", "/cluster/end-maintenance", "/several/stop?group=web", "/drills/01B/stop"),
     *("/settings/group/web/priority", "/settings/cluster/all/several", "/settings/node/node1/several"),
     *("/groups/web/add", "/groups/web/add?type=ip_address", "/resources/web%2Fsite/change", "/make/quorum/witness"),

@@ -109,16 +109,14 @@ class ClusterSetup(LocalValue):
             time.sleep(NODE_READY_POLL_INTERVAL_S)
 
 
-def ssh_runner(ssh: SshSettings, hosts: Sequence[str]) -> RunOnMachine:
+def ssh_runner(ssh: SshSettings, hosts: Sequence[str], timeout_s: float = REMOTE_COMMAND_TIMEOUT_S) -> RunOnMachine:
     """Return a function that runs a command on one of `hosts`, which it finds by the host name."""
     logins = {host_name_of(host): host for host in hosts}
 
     def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
         try:
             command, environment = ssh.command_for(logins[machine], words), full_environment()
-            return ChildProgram(
-                command, timeout_s=REMOTE_COMMAND_TIMEOUT_S, input=given, environment=environment
-            ).run_blocking()
+            return ChildProgram(command, timeout_s=timeout_s, input=given, environment=environment).run_blocking()
         except OSError as problem:
             return ProgramResult(None, b"", b"", str(problem))
 

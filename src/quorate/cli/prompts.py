@@ -11,7 +11,14 @@ from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import printable_text
 
 
-def prompt(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:
+def is_interactive() -> bool:
+    """Return True if a person at a terminal can answer optional questions."""
+    return bool(sys.stdin and sys.stdin.isatty() and sys.stderr.isatty())
+
+
+def prompt(
+    question: str, option: str, *, is_secret: bool = False, twice: bool = False, default: str | None = None
+) -> str:
     """Prompt the user, and return the input. With `twice`, the user must repeat the input.
 
     Raise Refused if there is no input, as in a script. The error names `option` as the non-interactive alternative.
@@ -20,7 +27,16 @@ def prompt(question: str, option: str, *, is_secret: bool = False, twice: bool =
     if not sys.stdin:
         raise unanswered
     try:
-        return str(click.prompt(printable_text(question), hide_input=is_secret, confirmation_prompt=twice, err=True))
+        return str(
+            click.prompt(
+                printable_text(question),
+                default,
+                show_default=bool(default),
+                hide_input=is_secret,
+                confirmation_prompt=twice,
+                err=True,
+            )
+        )
     except click.Abort as end:
         if not isinstance(end.__context__, EOFError):
             raise  # the user has interrupted the command

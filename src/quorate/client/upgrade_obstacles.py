@@ -27,6 +27,7 @@ def _obstacles(status: ClusterStatus, loss: Preview, name: str) -> Iterator[str]
         yield f"{_subject(unserved)} not online"
     if not loss.keeps_majority:
         yield "the other nodes would have no majority"
+        yield from (one.what for one in status.problems if one.code == "fenced_pair_trouble")
     if stranded := [one.group for one in loss.unserved if not one.before]:
         yield f"no other node can take {join_names(stranded)}"
     yield from (f"{one.group} would not start on {one.target}: {one.not_ready}" for one in loss.steps if one.not_ready)
@@ -34,6 +35,7 @@ def _obstacles(status: ClusterStatus, loss: Preview, name: str) -> Iterator[str]
         for replica in group.replication.replicas if group.replication is not None else ():
             if replica.role not in FOLLOWING_ROLES and replica.node not in {name, *absent}:
                 yield f"the replica of {group.name} on {replica.node} is {humanize_identifier(replica.role)}"
+    yield from (one.what for one in status.problems if one.code in {"node_awaits_fencing", "power_off_test_running"})
     # Problems of this node do not block its update, because the update may fix them.
     own = f"node.{name}"
     yield from (one.what for one in status.problems if one.code in BLOCKING_PROBLEM_CODES and one.where != own)

@@ -107,6 +107,8 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
         found.append(error("drill_after_failures", where="drill", node=name))
     if fence_levels(view, drill.node):  # the others would suspect the node, and fence it immediately
         found.append(error("drill_fences_node", where="drill", node=name))
+    elif view.authority.members[drill.node].record.keeps_running:
+        found.append(error("drill_node_keeps_running", where="drill", node=name))
     if drill.kind == "kill" and not reported_software(view, drill.node).can_restart:
         found.append(error("node_cannot_restart", where="drill", node=name))
     watchdog = view.watchdogs.get(drill.node)

@@ -47,6 +47,8 @@ def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
         value = pair.value.lower()
         if pair.name in PACEMAKER_INTERNAL_OPTIONS or value in REDUNDANT_OPTION_VALUES.get(pair.name, ()):
             report.mark_unneeded(pair.part)
+        elif (pair.name, value) == ("no-quorum-policy", "freeze"):  # a new cluster has no proven fence device yet
+            report.mark_skipped(pair.part, warning("import_freeze"))
         elif pair.name == "no-quorum-policy":
             report.mark_skipped(pair.part, warning("import_quorum_policy", policy=pair.value))
         elif pair.name == "symmetric-cluster" and pair.as_bool is False:
@@ -82,8 +84,6 @@ def read_nodes(report: ImportReport, section: CibElement, options: NvPairs) -> d
         for pair in read_nvpairs(report, "instance_attributes", node).values():
             if pair.name in {"standby", "maintenance"} and pair.as_bool is False:
                 report.mark_unneeded(pair.part)
-    if len(found) == 2:  # Corosync lets one of two nodes continue, and its settings are not in the CIB
-        report.mark_changed(section, warning("import_witness"))
     return found
 
 
@@ -108,6 +108,10 @@ def import_fencing_requirement(
     report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
     part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]
+    if len(nodes) == 2:  # Corosync's two_node is not in the CIB
+        report.mark_changed(
+            cib.first("nodes"), warning("import_witness") if unfenced else warning("import_fenced_pair")
+        )
     if not is_fencing_enabled(options):
         if not any(map(_needs_fencing, drafts.resources.values())):
             report.mark_unneeded(part)

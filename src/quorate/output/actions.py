@@ -351,6 +351,10 @@ class ActionEffects(LocalValue):
     details: tuple[tuple[str, str], ...]
 
 
+STRANDED_PAIR_EFFECTS: Final = ActionEffects("This node continues alone, and takes over the groups.", True, (), ())
+"""What `confirm-off` and `fence` do in a fenced pair without its cluster database. No preview exists then."""
+
+
 def action_effects(preview: Preview, groups: int = 0) -> ActionEffects:
     """Return the predicted effects of an action, based on the cluster's dry run `preview`.
 

@@ -59,7 +59,8 @@ def node_badge(node: NodeView) -> Badge:
     """Return the badge for a node's state."""
     match node.state:
         case "up":
-            return ("risk", "not heard by others") if node.suspected else ("on", "up")
+            doubt = ("fail", "waits for fencing") if node.awaits_fencing else ("risk", "not heard by others")
+            return doubt if node.suspected or node.awaits_fencing else ("on", "up")
         case "suspended":
             return "wait", "suspended"
         case "paused":

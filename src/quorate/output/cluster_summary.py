@@ -6,7 +6,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.text.formatting import capitalize_sentence, join_names
+from quorate.model.text.formatting import capitalize_sentence, join_names, pluralize
 from quorate.output.incidents import incident_headline
 from quorate.output.times import DisplayClock
 from quorate.schema.incidents import IncidentList, IncidentSummary, IncidentView
@@ -60,6 +60,17 @@ class ClusterSummary(LocalValue):
         # Without a majority, lost voters are not recorded, but the cache ages.
         timeout_s = LIVE_DATA_MAX_AGE_S if self.me.lease_over else STALE_DATA_THRESHOLD_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
+
+    def is_outdated(self, owner: str) -> bool:
+        """Return True if the states of this node's groups are only the last reported ones."""
+        return self.is_stale or any(node.awaits_fencing and node.name == owner for node in self.status.nodes)
+
+    @property
+    def stranded_action(self) -> tuple[str, str] | None:
+        """Return the other node of a fenced pair and the action on it, if this node cannot continue alone yet."""
+        verbs = {"pair_waits_for_fencing": "confirm-off", "pair_without_store": "fence"}
+        peers = [node.name for node in self.status.nodes if node.name != self.me.node]
+        return next(((peers[0], verbs[one.code]) for one in self.status.problems if peers and one.code in verbs), None)
 
     @property
     def freshness(self) -> str:
@@ -131,9 +142,17 @@ def unavailable_groups(status: ClusterStatus) -> list[GroupView]:
     return [group for group in status.groups if not is_online_if_desired(group)]
 
 
+def groups_in_doubt(status: ClusterStatus) -> list[str]:
+    """Return the groups that were last reported online by a node that now waits for fencing."""
+    nodes = {node.name for node in status.nodes if node.awaits_fencing}
+    return [group.name for group in status.groups if group.state == "online" and group.owner in nodes]
+
+
 def availability_indicator(status: ClusterStatus) -> StatusIndicator:
     """Return the status indicator that shows whether all groups that should be online are online."""
     if not (missing := unavailable_groups(status)):
+        if unknown := groups_in_doubt(status):
+            return StatusIndicator("fail", f"{pluralize(len(unknown), 'group')} may not be served", "/nodes")
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
                 return StatusIndicator(
@@ -190,10 +209,17 @@ def quorum_critical_nodes(forecast: Forecast) -> list[str]:
     return [loss.lost for loss in node_loss_forecasts(forecast) if not loss.keeps_majority]
 
 
+def majority_loss_text(forecast: Forecast) -> str:
+    """Say what the loss of one of the `quorum_critical_nodes` would do."""
+    is_kept = all(loss.keeps_running for loss in node_loss_forecasts(forecast))
+    effect = "stop all failover" if is_kept else "stop the whole cluster"
+    return f"The loss of {join_names(quorum_critical_nodes(forecast), 'or')} would {effect}"
+
+
 def risk_indicator(forecast: Forecast) -> StatusIndicator | None:
     """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
-    if fatal := quorum_critical_nodes(forecast):
-        return StatusIndicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster", "/quorum")
+    if quorum_critical_nodes(forecast):
+        return StatusIndicator("risk", majority_loss_text(forecast), "/quorum")
     groups = groups_without_failover_target(forecast)
     if not groups:
         return None

@@ -52,7 +52,13 @@ def group_page(found: GroupExplanation) -> Page:
 def node_page(found: NodeExplanation) -> Page:
     """Return the page that explains the state of a node."""
     hosts = tuple(
-        (h.group, humanize_identifier(h.state), "; ".join(h.why) or "-", "; ".join(h.next) or "-") for h in found.hosts
+        (
+            h.group,
+            "unknown" if found.awaits_fencing else humanize_identifier(h.state),
+            "; ".join(h.why) or "-",
+            "; ".join(h.next) or "-",
+        )
+        for h in found.hosts
     )
     others = tuple((e.group, f"as choice {e.rank}" if e.rank else "no", e.why) for e in found.elsewhere)
     return _page(

@@ -15,12 +15,20 @@ def fence_devices_page(found: FenceDeviceList) -> Page:
             str(device.properties["agent"]),
             str(device.properties["level"]),
             ", ".join(device.plugs),
+            ", ".join(device.proven_for) or "-",
             _last(device),
         )
         for device in found.devices
     )
     sentences = (f"nodes without a fence device: {', '.join(found.without)}",) if found.without else ()
-    return Page((Section(table=Table(("device", "agent", "level", "nodes", "last call"), rows), sentences=sentences),))
+    return Page(
+        (
+            Section(
+                table=Table(("device", "agent", "level", "nodes", "power-off tested", "last call"), rows),
+                sentences=sentences,
+            ),
+        )
+    )
 
 
 def _last(device: FenceDeviceView) -> str:
@@ -41,6 +49,7 @@ def fence_device_page(device: FenceDeviceView) -> Page:
         ("device", device.name),
         ("agent", str(device.properties["agent"])),
         *((f"node {node}", f"plug {plug}") for node, plug in device.plugs.items()),
+        ("power-off tested", ", ".join(device.proven_for) or "no"),
         ("action", str(device.properties["action"])),
         ("level", str(device.properties["level"])),
         (

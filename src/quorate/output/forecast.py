@@ -11,17 +11,23 @@ def preview_page(found: Preview) -> Page:
     """Format the preview of an operation: the predicted stops, starts and moves, and their effects."""
     outcome = "nothing was changed" if found.has_changes else "no change needed"
     head = [f"preview: {found.of}; {outcome}"]
-    if not found.keeps_majority:
+    if not found.keeps_majority and found.keeps_running:
+        head.append(
+            "the cluster would lose its majority: no group could start or move, but the other nodes keep theirs running"
+        )
+    elif not found.keeps_majority:
         head.append(
             "the cluster would lose its majority: no group could start or move, and a node that cannot renew its lease"
             " stops its groups"
         )
     elif found.further_losses is not None:
         head.append(f"the cluster would keep its majority; {_further_losses_text(found.further_losses)}")
+    if found.keeps_running and found.steps:
+        head.append("groups fail over only after their node is fenced")
     if not found.settled:
         head.append("this list is not complete: more steps would follow")
     steps = tuple(step_sentence(step) for step in found.steps) or ("no resource stops, starts or moves",)
-    left = tuple(offline_group_sentence(one) for one in found.unserved)
+    left = tuple(offline_group_sentence(one) for one in found.unserved if one.why or one.group not in found.needs_proof)
     proof = tuple(f"group {g} cannot start until it is confirmed that the lost node is off" for g in found.needs_proof)
     sections = [Section(sentences=tuple(head)), Section("Steps", sentences=steps)]
     if left or proof:

@@ -23,6 +23,8 @@ def possible_actions(found: ObjectView, summary: ClusterSummary) -> dict[str, st
     (kind, possible), role = _kind_and_verbs(found), summary.me.role
     if not isinstance(found, NodeView) and _is_in_maintenance(found, summary):
         possible = {**possible, "restart": False, "fail": False, "move": False}
+    if kind == "nodes" and (stranded := summary.stranded_action) and stranded[0] == found.name:
+        possible = {**possible, stranded[1]: True}
     return {
         verb: action.menu_label
         for (own, verb), action in ACTIONS.items()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.problems import Severity
 from quorate.model.text.formatting import humanize_identifier, join_names, pluralize
-from quorate.output.cluster_summary import LIVE_DATA_MAX_AGE_S
+from quorate.output.cluster_summary import LIVE_DATA_MAX_AGE_S, groups_in_doubt
 from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
 
 
@@ -21,8 +21,11 @@ def status_headline(status: ClusterStatus) -> str:
     if is_outdated(status):
         return f"Cluster {status.name} has {problems}, as far as {status.as_of.answered_by} knows."
     up = sum(one.state not in {"down", "joining", "in_quarantine"} and not one.proof for one in status.nodes)
-    online = sum(one.state == "online" for one in status.groups)
+    up -= sum(one.awaits_fencing for one in status.nodes)
+    unknown = len(groups_in_doubt(status))
+    online = sum(one.state == "online" for one in status.groups) - unknown
     groups = f"{online} of {pluralize(len(status.groups), 'group')} online" if status.groups else "no groups yet"
+    groups += f", {unknown} unknown" if unknown else ""
     if stopped := sum(one.state == one.desired_state == "offline" for one in status.groups):
         groups += f", {stopped} stopped"
     return f"Cluster {status.name} has {problems}: {up} of {pluralize(len(status.nodes), 'node')} up, {groups}."
@@ -32,12 +35,15 @@ def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tu
     """Return cluster-wide details for `quorate status`, such as quorum and timings, as (label, value) rows."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
     seen, last = status.as_of, status.backup
+    names = status.store.keeps_running
+    kept = names and ("all nodes" if len(names) == len(status.nodes) else join_names(names))
     return (
         ("id", status.id),
         *((("address", status.address),) if status.address else ()),
         ("coordinator", (status.coordinator or "none") + f", epoch {status.epoch}" * verbose),
         ("quorum", "not known" if is_outdated(status) else _votes(status.store)),
         *_update_details(status),
+        *[("keep running", f"on {kept}, also without a majority; a takeover needs fencing")] * bool(kept),
         ("takeover", bound),
         *_heartbeat_details(status.heartbeat_intervals),
         ("lease", f"{status.lease_ms} ms"),
@@ -61,7 +67,8 @@ def _votes(store: StoreView) -> str:
     up = f"{len(store.voters_up)} of {pluralize(len(store.voters), 'voter')} up"
     spare = len(store.voters_up) - store.majority
     if store.further_losses > max(spare, 0):
-        return f"{up}; one may fail, because the light witness lets the other continue alone"
+        means = "fencing" if store.is_fenced_pair else "the light witness"
+        return f"{up}; one may fail, because {means} lets the other continue alone"
     outlook = "no majority" if spare < 0 else f"{store.further_losses or 'none'} may fail"
     return f"{up}, {store.majority} needed; {outlook}" + ("; votes are static" if store.votes == "static" else "")
 

@@ -13,6 +13,7 @@ from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import format_duration_ms, format_repeat_count, humanize_identifier, pluralize
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.checks import check_page, checks_page
+from quorate.output.cluster_summary import groups_in_doubt
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.fencing import fence_device_page, fence_devices_page, fence_test_page
 from quorate.output.forecast import forecast_page, preview_page
@@ -154,7 +155,11 @@ def status_page(status: ClusterStatus, *, verbose: bool = False) -> Page:
         (
             Section(sentences=(status_headline(status),)),
             *_problems(status.problems),
-            *((Section(f"Groups{old}", table=_groups(status.groups)),) if status.groups else ()),
+            *(
+                (Section(f"Groups{old}", table=_groups(status.groups, tuple(groups_in_doubt(status)))),)
+                if status.groups
+                else ()
+            ),
             *replicas_summary(status.groups, f"Replicas{old}"),
             Section(f"Nodes{old}", table=_nodes(status.nodes)),
             *((Section(f"Networks{old}", table=networks),) if status.networks else ()),
@@ -261,7 +266,7 @@ def _nodes(nodes: tuple[NodeView, ...]) -> Table:
         (
             str(node.number),
             node.name,
-            humanize_identifier(node.state),
+            "unreachable" if node.awaits_fencing else humanize_identifier(node.state),
             roles(node),
             ", ".join(node.groups) or "-",
             ", ".join(node.addresses.values()),
@@ -271,7 +276,7 @@ def _nodes(nodes: tuple[NodeView, ...]) -> Table:
     return Table(("number", "node", "state", "role", "groups", "addresses"), rows)
 
 
-def _groups(groups: tuple[GroupView, ...]) -> Table:
+def _groups(groups: tuple[GroupView, ...], in_doubt: tuple[str, ...] = ()) -> Table:
     def owner(group: GroupView) -> str:
         return location_text(group) or "-"
 
@@ -287,7 +292,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
     rows = tuple(
         (
             group.name,
-            humanize_identifier(group.state),
+            "unknown" if group.name in in_doubt else humanize_identifier(group.state),
             group.desired_state,
             owner(group),
             *[", ".join(group.virtual_ips) or "-"] * has_addresses,
@@ -398,7 +403,7 @@ def _resource(resource: ResourceView) -> Page:
 
 def _quorum(found: QuorumView) -> Page:
     details = [("model", humanize_identifier(found.model))]
-    if found.kind:
+    if found.kind not in {"", "fence_devices"}:
         place = (
             "record" if found.kind in LIGHT_WITNESS_STORAGE_KINDS else "storage",
             f"{humanize_identifier(found.kind)} {found.path}",

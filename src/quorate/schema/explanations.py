@@ -101,6 +101,8 @@ class NodeExplanation(Value, frozen=True, kw_only=True):
     """The next steps for an administrator, often with a command. Empty if there is nothing to suggest."""
     leaving: tuple[str, ...] = ()
     """The groups that must still leave the node, each with the reason for its delay."""
+    awaits_fencing: bool = False
+    """True if the node is unreachable, so that the states in `hosts` are the last reported ones."""
     hosts: tuple[HostedGroupView, ...] = ()
     """The groups that the node owns."""
     elsewhere: tuple[NonHostedGroupView, ...] = ()

@@ -117,6 +117,8 @@ class NodeView(Value, frozen=True, kw_only=True):
     """When the maintenance of this node ends or has expired. 0: it has no limit. None: there is none."""
     blocks_failover: bool = False
     """True if the node is down, and groups wait until it is fenced or confirmed to be off."""
+    awaits_fencing: bool = False
+    """True if the node is unreachable, and may still run its groups. Their states are the last reported ones."""
     has_fence_device: bool = False
     """True if a tested fence device can power off the node."""
     capacity: dict[str, int] = {}
@@ -383,6 +385,10 @@ class StoreView(Value, frozen=True, kw_only=True):
     """The number of voters that can still be lost before the cluster database stops accepting changes."""
     votes: Literal["static", "dynamic"] = "static"
     """`dynamic` if the cluster adjusts the votes when nodes leave and return."""
+    is_fenced_pair: bool = False
+    """True if one of two nodes can continue alone after it has fenced the other."""
+    keeps_running: tuple[str, ...] = ()
+    """The nodes that are up, and would keep their groups running without a majority."""
 
 
 class InterfaceView(Value, frozen=True, kw_only=True):

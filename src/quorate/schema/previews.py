@@ -98,6 +98,8 @@ class Preview(Value, frozen=True, kw_only=True):
     The number is negative if the majority would be missing. `further_losses` is None if the preview is not about a
     loss.
     """
+    keeps_running: bool = False
+    """True if the remaining nodes would keep their groups running without a majority."""
     needs_proof: tuple[str, ...] = ()
     """The groups that could not fail over until it is confirmed that a lost node is powered off."""
     commits_wait: tuple[str, ...] = ()
@@ -132,6 +134,8 @@ class FailureImpactView(Value, frozen=True, kw_only=True):
 
     Groups that are offline already are not included.
     """
+    keeps_running: bool = False
+    """True if the remaining nodes would keep their groups running without a majority."""
     needs_proof: tuple[str, ...] = ()
     """The groups that could not fail over until it is confirmed that a lost node is powered off."""
     commits_wait: tuple[str, ...] = ()

@@ -125,6 +125,7 @@ class Console:
                 *self._dialog("/fencing/add", changing.set_device),
                 *self._dialog("/fencing/{id}/change", changing.set_device),
                 *self._dialog("/fencing/{id}/delete", changing.delete_device),
+                *self._dialog("/fencing/{id}/power-off/{name}", changing.power_off),
                 *self._dialog("/cluster/{verb}", changing.run_cluster_action),
                 Route("/settings", self._page(setup.settings)),
                 Route("/settings/{kind}/{name}", self._page(setup.settings)),

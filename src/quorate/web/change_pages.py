@@ -31,6 +31,7 @@ from quorate.web.pages.dialog import (
     action_dialog,
     bulk_action_dialog,
     cluster_dialog,
+    power_off_dialog,
     revert_dialog,
     settings_dialog,
 )
@@ -189,6 +190,11 @@ class ChangePages:
             request, session, form, "Delete fence device {}", api.DELETE_FENCE_DEVICE, argv, "/fencing"
         )
 
+    async def power_off(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog for a power-off test, or begin the test."""
+        dialog = power_off_dialog(request.url.path, request.path_params["id"], request.path_params["name"])
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
+
     async def set_check(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds or changes a node check, or save the check."""
         name = request.path_params.get("id", "")
@@ -229,7 +235,7 @@ class ChangePages:
     async def run_cluster_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or run an action on the whole cluster."""
         summary = await self._renderer.summary(session)
-        dialog = cluster_dialog(request.url.path, request.path_params["verb"], summary)
+        dialog = cluster_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
             return self.not_found(request)
         return await self._dialogs.respond(session, summary, dialog, form)

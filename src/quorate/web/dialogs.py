@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR
-from quorate.output.actions import action_effects
+from quorate.output.actions import STRANDED_PAIR_EFFECTS, action_effects
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
@@ -143,6 +143,10 @@ class DialogHandler:
         is_first = form.get("do") != "it" and not any(form.get(name) for name in typed)
         at_field = {where: problem for problem in reversed(problems) if (where := _field_of(problem, names))}
         found, store = None, summary.status.store
+        is_accepted = all(problem.code == "name_not_typed" for problem in problems)
+        is_stranded = dialog.request.operation in (api.CONFIRM_OFF, api.FENCE_NODE) and bool(summary.stranded_action)
+        if is_stranded and is_accepted:
+            found = STRANDED_PAIR_EFFECTS
         if preview is not None:
             found = action_effects(preview, len(summary.status.groups))
             if dialog.section == "nodes" and preview.further_losses is None:
@@ -163,7 +167,8 @@ class DialogHandler:
             warnings=warnings,
             has_changed=has_changed,
             can_override=can_override,
-            changes=preview is not None and preview.has_changes,
+            changes=preview is None or preview.has_changes,
+            lacks_majority=summary.is_stale and not is_stranded,
             may=_has_required_role(summary, dialog),
             is_incomplete=is_first and bool(at_field),
         )

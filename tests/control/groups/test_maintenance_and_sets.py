@@ -17,7 +17,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupDependencyRequest, GroupSetRequest
-from quorate.schema.groups import MaintenanceRequest, MoveRequest
+from quorate.schema.groups import ClusterMaintenanceRequest, MoveRequest
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 def maintain(kind: str, name: str, **given: object) -> Command:
-    request = MaintenanceRequest(**given)  # type: ignore[arg-type]
+    request = ClusterMaintenanceRequest(**given)  # type: ignore[arg-type]
     if kind == "cluster":
         return lambda v, o: maintenance.set_cluster_maintenance(v, request, o)
     command = maintenance.set_group_maintenance if kind == "group" else maintenance.set_node_maintenance

@@ -45,7 +45,9 @@ def holds_without_store(cluster: Cluster) -> bool:
     duties = MembershipOperations(
         FailureDetector(), AdmissionController(), ClusterFormation(9.0), CoordinatorHandover()
     )
-    return build_sentinel_order(context, duties, serial=1, up=True, leads=True, leaving=False).votes_block
+    return build_sentinel_order(
+        context, duties, serial=1, up=True, leads=True, leaving=False, keeps_running=False
+    ).votes_block
 
 
 @pytest.mark.parametrize(

@@ -25,6 +25,7 @@ from quorate.adapters import encryption, pki
 from quorate.certificates import parse_certificate
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_for_public_key
+from quorate.control.execution.context import StrandedPair
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import SentinelReport
@@ -73,6 +74,7 @@ class NodeInMemory:
     types: TypeCatalogue = field(default_factory=InstalledTypes)
     timings: Timings = FAST_TIMINGS
     stopped: bool = False
+    stranded: StrandedPair | None = None
     store_complaints: tuple[Problem, ...] = ()
     storage_complaints: dict[str, tuple[Problem, ...]] = field(default_factory=dict)
     agents: MemoryAgents = field(default_factory=MemoryAgents)
@@ -189,8 +191,8 @@ class NodeInMemory:
     def console_port(self) -> int:
         return 7404
 
-    def stranded_pair(self) -> None:
-        return None
+    def stranded_pair(self) -> StrandedPair | None:
+        return self.stranded
 
     def vote_change_blocker(self) -> str:
         return self.delayed_votes

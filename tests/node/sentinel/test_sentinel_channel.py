@@ -40,6 +40,7 @@ from quorate.wire.sentinel_channel import (
     RunHost,
     RunProcess,
     SetHeartbeatTimings,
+    SetPairSignal,
     SetPeerAddresses,
     StopNode,
     StopProcess,
@@ -125,6 +126,7 @@ MESSAGES = {
     SentinelReport: REPORT,
     RenewLease: st.builds(RenewLease, st.text(), st.integers(0), TIME),
     DaemonKeepalive: st.builds(DaemonKeepalive),
+    SetPairSignal: st.builds(SetPairSignal, st.text()),
     SetPeerAddresses: st.builds(
         SetPeerAddresses,
         st.dictionaries(NODE, st.dictionaries(st.text(), st.text(), max_size=2), max_size=3),

@@ -48,6 +48,7 @@ class Node:
     def __init__(self, world: NodeInMemory, root: Path) -> None:
         self.world, self.now_s, self.started_s = world, 1000.0, 0.0
         self.has_database, self.cannot_record, self.is_stopping = True, False, False
+        self.causes = [error("store_unresponsive", age=30, steps="start node2")]
         nodes = [node_spec(node) for node in (1, 2, 3)]
         self.context = GivenContext(world.view, node=3, nodes=nodes, root=root, cluster_id=cluster_spec().id)
         self.context.is_coordinator = False
@@ -62,7 +63,7 @@ class Node:
             self.context,
             self.world.alert_sender,
             self.world.entropy,
-            causes=lambda: [error("store_unresponsive", age=30, steps="start node2")],
+            causes=lambda: self.causes,
             cannot_record=lambda: self.cannot_record,
             is_stopping=lambda: self.is_stopping,
             started_s=self.started_s,
@@ -244,3 +245,10 @@ async def test_wrong_monitor_gets_all_problems_and_narrow_filters_get_a_warning(
     assert await remedies_after_narrowing("monitor") == [
         "add this kind: quorate alert set filtered --kind incident --kind node_cannot_report"
     ]
+
+
+async def test_alert_of_a_stranded_pair_names_the_command_that_ends_the_wait(node: Node) -> None:
+    node.has_database = False
+    node.causes.append(error("pair_waits_for_fencing", node="node2", why="ipmi-2 does not respond"))
+    assert await node.sends(40) == ["began"]
+    assert "quorate node confirm-off node2" in node.world.alert_sender.sent[0][1].text

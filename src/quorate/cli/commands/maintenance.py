@@ -126,5 +126,7 @@ def cluster_maintenance(session: Session, for_s: int, off: bool, keep_running: b
     if keep_running:
         session.wait_s = session.timeout_s
     request = ClusterMaintenanceRequest(on=not off, for_s=for_s, keep_running=keep_running)
-    begun = "in maintenance; groups keep running without a majority, and none fails over" if keep_running else MESSAGE
+    begun = f"{MESSAGE}. For work on the network, add --keep-running"
+    if keep_running:
+        begun = "in maintenance; groups keep running without a majority, and none fails over"
     session.finish(session.change(api.SET_CLUSTER_MAINTENANCE(body=request)), "maintenance has ended" if off else begun)

@@ -177,7 +177,8 @@ class TopApp(App[None]):
         if self._feed.problems:
             return f"{as_of.answered_by} does not respond. As of {summary.age_s:.0f} s ago. Connecting again…"
         if summary.is_stale:
-            return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old."
+            kept = " Its groups keep running." if as_of.answered_by in status.store.keeps_running else ""
+            return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old.{kept}"
         counts = f"{pluralize(len(status.nodes), 'node')}, {pluralize(len(status.groups), 'group')}"
         where = f"{status.name} / {self._scope.name}" if self._scope.name else f"{status.name}   {counts}"
         return printable_text(f"{where}   {summary.freshness}")

@@ -120,13 +120,15 @@ def _node(summary: ClusterSummary, node: NodeView) -> Row:
 
 
 def _node_outlook(summary: ClusterSummary, node: NodeView) -> str:
+    if node.awaits_fencing:
+        return f"If it is certainly off: quorate node confirm-off {node.name}"
     if node.quarantined_until:
         return f"It is kept out until {summary.clock.when(node.quarantined_until)}"
     loss = next((one for one in node_loss_forecasts(summary.forecast) if one.lost == node.name), None)
     if loss is None:
         return node.attestation
     if not loss.keeps_majority:
-        return "If it is lost, the whole cluster stops"
+        return "If it is lost, " + ("no group can fail over" if loss.keeps_running else "the whole cluster stops")
     without = f", and {pluralize(len(loss.unserved), 'group')} would not be served" if loss.unserved else ""
     moves = pluralize(sum(step.what == "move" for step in loss.moves), "group")
     return f"If it is lost, the cluster would move {moves}{without}"
@@ -143,7 +145,7 @@ def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, 
 
 def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
     changed_at = max((resource.changed_at for resource in group.resources), default="")
-    sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_stale=summary.is_stale)
+    sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_stale=summary.is_outdated(group.owner))
     if not is_online_if_desired(group):
         more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_outage_reason(group))
         note = Cell(more, "$warning")

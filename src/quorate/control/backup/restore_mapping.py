@@ -151,7 +151,7 @@ def _quorum_warnings(view: ClusterView, wanted: BackupContents) -> list[Problem]
 
     def settings(quorum: QuorumSpec) -> list[str]:
         node = node_name(view, quorum.lower_priority_node) if quorum.lower_priority_node else "none"
-        storage = f"{quorum.kind or 'storage'}={quorum.path or 'none'}"
+        storage = f"{quorum.kind}={quorum.path}" if quorum.path else "storage=none"
         return [
             f"model={quorum.model}",
             storage,

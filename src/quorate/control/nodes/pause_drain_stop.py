@@ -15,6 +15,7 @@ from quorate.control.groups.readiness import unready_drain_targets, unready_targ
 from quorate.control.groups.writes import change_node_intent
 from quorate.control.planner import rename_object
 from quorate.core.membership.etcd_versions import installed_etcd_problems
+from quorate.core.membership.keep_running import all_keep_running
 from quorate.core.membership.versions import reported_software
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.quorum_health import can_renew_without_store, keeps_quorum_without, surviving_voters
@@ -184,7 +185,7 @@ def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...
     if stop_requires_vote_removal(view, node.node):
         return (warning("no_spare_vote_after_stop", where="node", node=node.name),)
     name, others = node.name, view.authority.up().keys() - {node.node}
-    if not can_renew_without_store(view, others):
+    if not (can_renew_without_store(view, others) or all_keep_running(view)):
         return (
             warning(
                 "stop_stops_all_groups", where="node", node=name, up=len(left), voters=len(voters), majority=majority

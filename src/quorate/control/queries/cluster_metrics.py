@@ -17,6 +17,7 @@ from quorate.control.queries.objects import node_state
 from quorate.control.queries.readiness import possible_owners
 from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.eligibility.checks import node_check_report
+from quorate.core.explain.keep_running import may_still_run
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
@@ -42,7 +43,7 @@ def cluster_metrics(context: ReadContext, reachable: frozenset[int], *, has_leas
     """Yield all cluster-wide metrics.
 
     `reachable` contains this node and the nodes whose heartbeats it receives. If this node has no lease, all groups
-    count as unavailable, because it runs none and cannot know what other nodes run.
+    count as unavailable, except on nodes that are known to keep running.
     """
     view = context.view
     if view.cluster is None:
@@ -110,8 +111,11 @@ def _availability(view: ClusterView, wall_s: float, *, has_lease: bool) -> Metri
         cause = interruption_cause(view, group, wall_s)
         if cause not in EXCLUDED_DOWNTIME_CAUSES:
             assignment = get_group_assignment(view, group)
-            is_suspended = assignment is not None and assignment.owner in view.observed.lapsed_nodes
-            found.add_metric((known.record.name,), cause is None and has_lease and not is_suspended)
+            owner = assignment.owner if assignment is not None else 0
+            is_leased = has_lease and owner not in view.observed.lapsed_nodes and not may_still_run(view, owner)
+            found.add_metric(
+                (known.record.name,), cause is None and (is_leased or owner in view.observed.kept_running_nodes)
+            )
     return found
 
 

@@ -26,6 +26,7 @@ from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, to_cloned_group_view, to_reason_views, to_replication_view
 from quorate.core.explain.group import GroupStateExplanation, explain_group
+from quorate.core.explain.keep_running import may_still_run
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
 from quorate.core.view.cluster_view import ClusterView
@@ -108,7 +109,7 @@ def _group_headline(
     if assignment.phase == "stop" and not any(found.resource_steps.values()):
         return f"{name} is moving from {owner} to {node_name(view, assignment.to)}{arrival}.", ()
     phrase = {
-        "online": f"runs on {owner}, but",
+        "online": f"{_runs(view, assignment.owner)} on {owner}, but",
         "starting": f"is starting on {owner}:",
         "stopping": f"is stopping on {owner}:",
         "failed": f"is down on {owner}, because",
@@ -127,6 +128,10 @@ def _group_headline(
     return f"{name} {phrase} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
 
 
+def _runs(view: ClusterView, node: int) -> str:
+    return "may still run" if may_still_run(view, node) else "runs"
+
+
 def _names_or_count(names: Sequence[str], noun: str) -> str:
     return join_names(names) if len(names) <= MAX_NAMES_IN_HEADLINE else pluralize(len(names), noun)
 
@@ -143,7 +148,13 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
     states = {known.record.name: state_of_group(view, group) for group, known in view.groups.items()}
     online = [one.group for one in found.hosts if states[one.group] == "online"]
     is_idle = not found.hosts and spec.node in view.authority.up() and not view.node_intent(spec.node).drain
-    runs = f" It runs {_names_or_count(online, 'group')}." if online else " It has no groups." if is_idle else ""
+    runs = (
+        f" It {_runs(view, spec.node)} {_names_or_count(online, 'group')}."
+        if online
+        else " It has no groups."
+        if is_idle
+        else ""
+    )
     return NodeExplanation(
         as_of=cache_freshness(context),
         node=found.node,
@@ -152,6 +163,7 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
         why_so=found.why_so,
         what_would_help=found.what_would_help,
         leaving=found.leaving,
+        awaits_fencing=may_still_run(view, spec.node),
         hosts=tuple(HostedGroupView(group=h.group, state=states[h.group], why=h.why, next=h.next) for h in found.hosts),
         elsewhere=tuple(NonHostedGroupView(group=e.group, rank=e.rank, why=e.why) for e in found.elsewhere),
     )
@@ -164,7 +176,8 @@ def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanatio
     state, assignment = state_of_resource(context.view, spec), get_group_assignment(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
     on = f" on {node_name(context.view, assignment.owner)}" if assignment is not None and is_placed else ""
-    headline = f"{found.resource} of group {found.group} {'runs' if state == 'online' else state_phrase(state)}{on}"
+    runs = _runs(context.view, assignment.owner if assignment else 0)
+    headline = f"{found.resource} of group {found.group} {runs if state == 'online' else state_phrase(state)}{on}"
     if found.detail:
         headline += f": {found.detail.removesuffix('.')}"
     elif state != "online" and (causes := (*found.why_so, *found.waits_for)):

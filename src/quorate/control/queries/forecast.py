@@ -15,6 +15,7 @@ from quorate.control.queries.objects import to_reason_views
 from quorate.core.forecast.losses import LossForecast, predict_loss
 from quorate.core.forecast.simulate import BlockedGroup, ForecastStep, Prediction, predict, predict_baseline
 from quorate.core.group_run.durations import estimate_downtime_ms, last_durations
+from quorate.core.membership.keep_running import all_keep_running
 from quorate.core.placement.readiness import unready_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import fault_domains, nodes_in_domain
@@ -131,6 +132,7 @@ def _preview_loss(context: ReadContext, lost: frozenset[int], of: str) -> Previe
     return replace(
         _preview_with_names(current, current, found.prediction, seen, of),
         keeps_majority=found.keeps_majority,
+        keeps_running=all_keep_running(current),
         further_losses=found.further,
         needs_proof=tuple(current.groups[group].record.name for group in found.missing_proof),
         commits_wait=tuple(current.groups[group].record.name for group in found.commits_wait),
@@ -177,6 +179,7 @@ def _loss_view(view: ClusterView, seen: Freshness, kind: LossKind, name: str, lo
         lost=name,
         kind=kind,
         keeps_majority=loss.keeps_majority,
+        keeps_running=all_keep_running(view),
         further_losses=loss.further,
         moves=_preview_with_names(view, view, moved, seen, name, reason_data=False).steps,
         unserved=tuple(one for one in shown.unserved if not one.before),

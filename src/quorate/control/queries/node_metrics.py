@@ -42,6 +42,11 @@ def _lease_metrics(context: Context) -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "quorate_node_lease_duration_seconds", "The duration of a lease that was just renewed.", context.timings.lease_s
     )
+    yield GaugeMetricFamily(
+        "quorate_node_runs_without_lease",
+        "1 if this node keeps its groups running without a majority now, otherwise 0.",
+        (report := context.report()) is not None and report.runs_without_lease,
+    )
     left_s = context.measurements.lease_left_s.value
     if left_s is not None:
         yield GaugeMetricFamily(

@@ -32,6 +32,7 @@ from quorate.control.rules.groups import group_or_set_name
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import describe_check_state
+from quorate.core.explain.keep_running import may_still_run
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.failover_limits import failovers_since_reset
 from quorate.core.fencing.required_proof import groups_needing_fencing, required_proof_level
@@ -164,6 +165,7 @@ def to_node_view(context: ReadContext, node: int, *, with_defaults: bool = False
         failures=len(node_failure_history(view, node).failures),
         maintenance_until_s=_until_s(view.node_intent(node).maintenance),
         blocks_failover=down and bool(groups_needing_fencing(view, node)),
+        awaits_fencing=may_still_run(view, node),
         has_fence_device=bool(fence_levels(view, node)),
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},

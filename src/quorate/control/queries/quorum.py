@@ -5,13 +5,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.read_context import cache_freshness, cluster_not_formed_error
 from quorate.control.execution.wait import are_votes_settled
-from quorate.control.queries.stale_data import STORE_OUTAGE_PROBLEM_CODES
+from quorate.control.queries.stale_data import STORE_OUTAGE_PROBLEM_CODES, STRANDED_PAIR_PROBLEM_CODES
+from quorate.core.explain.keep_running import why_fencing_is_suspended
+from quorate.core.fencing.pair_waits import FIRST_WAIT_S, first_to_fence, turn_s
+from quorate.core.membership.keep_running import all_keep_running, nodes_that_keep_running
 from quorate.core.quorum.light_witness_view import light_witness_problem, witness_record_holder
 from quorate.core.quorum.quorum_health import (
     QUORUM_RESOURCE_NAME,
@@ -27,7 +31,12 @@ from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID, ForcedQuorum
+from quorate.model.quorum.configuration import (
+    LIGHT_WITNESS_STORAGE_KINDS,
+    QUORUM_RESOURCE_VOTER_ID,
+    TIE_BREAKER_KINDS,
+    ForcedQuorum,
+)
 from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 
@@ -40,7 +49,7 @@ WSFC_QUORUM_MODEL_NUMBERS: Final = {
 }
 """The number that Windows Server failover clusters use for each quorum model (QU-31)."""
 
-STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_PROBLEM_CODES | {"light_witness_waits"}
+STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_PROBLEM_CODES | STRANDED_PAIR_PROBLEM_CODES | {"light_witness_waits"}
 
 
 def show_quorum(context: Context) -> QuorumView:
@@ -50,7 +59,7 @@ def show_quorum(context: Context) -> QuorumView:
         raise cluster_not_formed_error(context)
     spec, now = view.quorum_spec, quorum_summary(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
-    if spec.kind and spec.kind not in LIGHT_WITNESS_STORAGE_KINDS:
+    if spec.kind and spec.kind not in TIE_BREAKER_KINDS:
         voters.append(_voter(view, QUORUM_RESOURCE_VOTER_ID))
     holder = witness_record_holder(view) if spec.kind in LIGHT_WITNESS_STORAGE_KINDS else view.quorum_holder()
     settled = are_votes_settled(view)
@@ -74,6 +83,7 @@ def show_quorum(context: Context) -> QuorumView:
         sentences=(
             *(p.what for p in context.store_problems() if p.code in STALE_DATA_PROBLEM_CODES),
             *_sentences(view),
+            *_describe_fencing(view, context.wall_time_s()),
         ),
     )
 
@@ -110,7 +120,7 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
     if now.further < 0:
         more = "1 more voter is" if now.further == -1 else f"{-now.further} more voters are"
         found.append(f"Until {more} up, the cluster cannot be changed.")
-        found.append("All groups stop, unless all nodes still hear each other.")
+        found += [] if nodes_that_keep_running(view) else ["All groups stop, unless all nodes still hear each other."]
         return tuple(found)
     names = {
         voter: voter_name(view, voter) for voter in sorted(now.up, key=lambda v: (v == QUORUM_RESOURCE_VOTER_ID, v))
@@ -129,8 +139,9 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
         needed.remove(storage)
         found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:
-        found.append(f"If {join_names(needed, 'or')} is lost, all groups stop.")
-    if view.quorum_spec.model == "disk_only" and QUORUM_RESOURCE_VOTER_ID in now.up:
+        effect = "no group can restart or fail over" if nodes_that_keep_running(view) else "all groups stop"
+        found.append(f"If {join_names(needed, 'or')} is lost, {effect}.")
+    if view.quorum_spec.model == "disk_only" and QUORUM_RESOURCE_VOTER_ID in now.up and not all_keep_running(view):
         found.append(
             "Only the quorum storage votes. If it is lost, every group goes offline, although all nodes are up."
         )
@@ -142,6 +153,26 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
     if QUORUM_RESOURCE_VOTER_ID in now.up and view.quorum_spec.kind == "witness":
         found.append(f"The witness host at {view.quorum_spec.path} votes together with the nodes that reach it.")
     return tuple(found)
+
+
+def _describe_fencing(view: ClusterView, wall_s: float) -> Iterator[str]:
+    spec, voters = view.quorum_spec, view.authority.voters
+    if kept := [node_name(view, node) for node in sorted(nodes_that_keep_running(view))]:
+        where = "" if all_keep_running(view) else f" only on {join_names(kept)}"
+        yield f"Without a majority, groups keep running{where}. They fail over only when their node is known to be off."
+    if spec.kind != "fence_devices":
+        return
+    if spec.model != "fenced_pair":
+        yield "The nodes are leaving the fenced pair."
+    elif len(voters) == 1:
+        yield f"Node {node_name(view, min(voters))} continues alone, until a second node has copied its data."
+    elif why := why_fencing_is_suspended(view, wall_s) or quorum_storage_problem(view):
+        yield f"The fenced pair may need an operator if a node fails now: {why}."
+    else:
+        yield (
+            f"In a partition, {node_name(view, first_to_fence(view))} wins, unless its node checks fail. It fences "
+            f"the other node after {FIRST_WAIT_S:g} s. The other node waits {FIRST_WAIT_S + turn_s(view):.0f} s."
+        )
 
 
 def _describe_light_witness(view: ClusterView) -> list[str]:

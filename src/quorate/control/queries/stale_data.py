@@ -30,6 +30,7 @@ STORE_OUTAGE_PROBLEM_CODES: Final = frozenset(
     }
 )
 """The codes of all problems that `store_outage_problem` can return."""
+STRANDED_PAIR_PROBLEM_CODES: Final = frozenset({"pair_waits_for_fencing", "pair_without_store", "pair_cannot_continue"})
 
 
 def stale_data_problem(context: ReadContext) -> Problem | None:

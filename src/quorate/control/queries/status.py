@@ -68,6 +68,7 @@ from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.housekeeping.backup_schedule import backup_status_problems
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.eviction_steps import unmovable_groups, vote_removal_obstacle
+from quorate.core.membership.keep_running import all_keep_running, nodes_that_keep_running
 from quorate.core.membership.quarantine import Quarantine, quarantine_of
 from quorate.core.membership.versions import (
     active_software,
@@ -158,6 +159,8 @@ def summarize_store_quorum(view: ClusterView) -> StoreView:
         majority=now.needed,
         further_losses=max(now.further, 0),
         votes="dynamic" if view.quorum_spec.dynamic_votes else "static",
+        is_fenced_pair=view.quorum_spec.model == "fenced_pair",
+        keeps_running=tuple(node_name(view, node) for node in sorted(nodes_that_keep_running(view))),
     )
 
 
@@ -167,7 +170,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.authority.coordinator is None:
         found.append(error("no_coordinator", steps=steps_to_restore_coordinator(view, context.wall_time_s())))
     up, voters, needed = len(store.voters_up), len(store.voters), store.majority
-    if up < needed and context.cache_age_s() >= CACHE_STALE_AFTER_S:
+    if up < needed and context.cache_age_s() >= CACHE_STALE_AFTER_S and not all_keep_running(view):
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context) + rebuild_problems(view)

@@ -14,6 +14,7 @@ from quorate.core.eligibility.missing_types import type_version_skew
 from quorate.core.explain.clones import describe_instances, describe_kept_offline
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
+from quorate.core.explain.keep_running import explain_kept_running, may_still_run
 from quorate.core.explain.pending_decision import describe_pending_decisions
 from quorate.core.explain.placement_cause import PlacementCause, explain_placement_cause
 from quorate.core.explain.remedies import (
@@ -36,6 +37,7 @@ from quorate.core.failover.failover_limits import (
 )
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE, initial_data_wait_reason, is_creating_initial_data
 from quorate.core.failover.lost_owner import decide_cold_start_wait
+from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.probation import is_on_probation
@@ -131,7 +133,11 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
     next_decisions = describe_pending_decisions(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
-    maintenance_end = step_to_end_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
+    # Ending a maintenance during a network outage could fence a node that still serves.
+    is_cut_off = may_still_run(view, owner) or owner in view.observed.kept_running_nodes
+    maintenance_end = (
+        step_to_end_maintenance(view, group, owner, decision_time.wall_s) if obstacles and not is_cut_off else ""
+    )
     arrival = (
         explain_placement_cause(view, assignment, decision_time.when) if assignment else PlacementCause("", "", ())
     )
@@ -290,14 +296,7 @@ def _obstacles(
         if assignment.owner in view.observed.ending_nodes:
             remedies += steps_to_bring_node_up(view, assignment.owner, placement_state.wall_s)
         return sentences, [*remedies, "repair the networks, or start the other nodes"]
-    if member.record.suspicion is not None and not member.record.suspicion.must_leave:
-        sentences.append(f"its node {owner} is unreachable; another node takes over when the lease has expired")
-        remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
-        if view.authority.expulsions_left == 0:
-            sentences.append(
-                "the cluster has declared too many nodes down, so failover is suspended until an operator resumes it"
-            )
-            remedies.append("find out why the nodes failed, then resume failover: quorate cluster resume-failover")
+    _explain_owner_contact(placement_state, assignment.owner, sentences, remedies)
     if assignment.incarnation != member.record.incarnation:
         sentences.append(f"{owner} has restarted and has not got the group again yet")
         return sentences, remedies
@@ -308,6 +307,26 @@ def _obstacles(
         return _explain_hold(placement_state, group, assignment, sentences, remedies)
     _explain_resources(placement_state, group, assignment, sentences, remedies, resource_steps, parts)
     return sentences, remedies
+
+
+def _explain_owner_contact(
+    placement_state: PlacementState, node: int, sentences: list[str], remedies: list[str]
+) -> None:
+    view, wall_s = placement_state.view, placement_state.wall_s
+    owner, suspicion = node_name(view, node), view.authority.members[node].record.suspicion
+    kept, steps = explain_kept_running(view, node, wall_s)
+    sentences += ["its node is unreachable", *kept] if may_still_run(view, node) else kept
+    remedies += steps
+    if suspicion is None or suspicion.must_leave:
+        return
+    if not kept:
+        sentences.append(f"its node {owner} is unreachable; another node takes over when the lease has expired")
+        remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
+    if view.authority.expulsions_left == 0 and not is_keep_running_maintenance(view, wall_s):
+        sentences.append(
+            "the cluster has declared too many nodes down, so failover is suspended until an operator resumes it"
+        )
+        remedies.append("find out why the nodes failed, then resume failover: quorate cluster resume-failover")
 
 
 def _explain_down_owner(

@@ -8,6 +8,7 @@ decisions.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import power_off_attestation_of
+from quorate.core.explain.keep_running import explain_kept_running, may_still_run
 from quorate.core.explain.pending_decision import describe_pending_decisions
 from quorate.core.explain.placement_cause import describe_down_cause, explain_placement_cause
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_enable_move
@@ -78,12 +79,13 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
             leaving.append(f"{spec.name} {_leaving_delay(placement_state, spec, known.record, decision_time)}")
             steps += [] if is_clone_instance(spec.id) else steps_to_enable_move(placement_state, spec, node)
     why, remedies = _explain_node_state(view, node, decision_time)
-    sentence, *why = why
+    kept, kept_steps = explain_kept_running(view, node, decision_time.wall_s)
+    sentence, *why = *why, *kept
     return NodeExplanation(
         node_name(view, node),
         sentence,
         tuple(why),
-        tuple(dict.fromkeys([*steps, *remedies])),
+        tuple(dict.fromkeys([*kept_steps, *steps, *remedies])),
         tuple(hosts),
         tuple(elsewhere),
         tuple(leaving),
@@ -182,7 +184,8 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
         sentences.append(f"{node_intent.maintenance.author} has set it to maintenance{why}")
         remedies.append(f"when the work is done: quorate node maintenance {name} --off")
     coordinator = view.authority.coordinator
-    if coordinator is not None and coordinator.record.node == node and node not in view.observed.suspended_nodes:
+    without_lease = view.observed.suspended_nodes | view.observed.kept_running_nodes
+    if coordinator is not None and coordinator.record.node == node and node not in without_lease:
         sentences.append("it is the coordinator of the cluster")
     return sentences, remedies
 
@@ -212,7 +215,7 @@ def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> st
         (bool(intent.drain) and has_groups, f"is draining, as requested{at}"),
         (bool(intent.drain), f"takes no groups, because it was drained{at}"),
         (intent.paused, f"takes no new groups, because it was paused{at}"),
-        (member.record.suspicion is not None, "may have failed"),
+        (member.record.suspicion is not None or may_still_run(view, node), "may have failed"),
         (
             intent.maintenance is not None and not intent.maintenance.has_ended(decision_time.wall_s),
             "is in maintenance, so the cluster leaves its groups alone",

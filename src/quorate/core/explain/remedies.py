@@ -262,7 +262,8 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return "check that both nodes reach the light witness: quorate quorum show"
     if spec.model == "fenced_pair":
         return "a fenced pair needs two nodes with working fence devices. For details: quorate quorum show"
-    return "add a node or a witness host: a cluster with three voters survives the loss of one"
+    pair = ". Two nodes can also use fence devices: docs/howto/two-nodes.md" if len(view.nodes) == 2 else ""
+    return f"add a node or a witness host: a cluster with three voters survives the loss of one{pair}"
 
 
 def _member_cannot_run(view: ClusterView, node: int) -> bool:

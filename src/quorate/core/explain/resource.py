@@ -8,6 +8,7 @@ import shlex
 from quorate.core.eligibility.missing_types import type_version_skew
 from quorate.core.explain.clones import describe_kept_offline
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy, health_check_warnings
+from quorate.core.explain.keep_running import explain_kept_running
 from quorate.core.explain.pending_decision import describe_start_delay
 from quorate.core.failover.failover_limits import next_failover_at_s
 from quorate.core.group_run.probation import known_good_digests
@@ -60,6 +61,9 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     wanted = should_be_online(resource, view.intent(resource.group))
     remedies: list[str] = []
     why = _explain_state(view, resource, group, current, state, remedies, wanted=wanted)
+    kept, steps = explain_kept_running(view, current.owner if current else 0, decision_time.wall_s)
+    why += kept
+    remedies += steps
     maintenance = resources_in_maintenance(view, resource.group, decision_time.wall_s).get(resource.id)
     if maintenance is not None:
         why.append(_in_maintenance(maintenance, decision_time))
@@ -75,7 +79,7 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
         state.detail if state is not None else "",
         tuple(why),
         tuple(_describe_waits(view, resource, current, status, decision_time, remedies, wanted=wanted)),
-        tuple(_describe_restart_policy(view, resource, state, decision_time)),
+        () if kept else tuple(_describe_restart_policy(view, resource, state, decision_time)),
         tuple(_describe_failures(view, resource, state.detail if state is not None else "")),
         tuple(dict.fromkeys(remedies)),
     )

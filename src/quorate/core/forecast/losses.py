@@ -4,7 +4,7 @@ The lost nodes are marked as down in a copy of the cluster state. Each is assume
 available for it: a fence device, else a watchdog, else lease expiry.
 
 If quorum is lost, no group fails over. Groups on the surviving nodes then keep running only if these nodes can still
-renew their leases.
+renew their leases, or keep running without one. The groups of such a node fail over only after fencing.
 """
 
 from __future__ import annotations
@@ -15,6 +15,8 @@ from quorate.core.fencing.available_proof import can_fence_automatically
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, Prediction, predict
+from quorate.core.membership.expulsion_limit import remaining_expulsions
+from quorate.core.membership.keep_running import has_proven_device, nodes_that_keep_running
 from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_without, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -22,6 +24,7 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, StopProof
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID
+from quorate.model.resources.workload import should_group_be_online
 from quorate.schema.previews import ForecastStepKind
 
 
@@ -54,14 +57,25 @@ def predict_loss(
     If `needs_majority` is False, skip the quorum check and assume that the cluster keeps quorum.
     """
     lost_voters = tuple(sorted(set(lost)))
-    keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
+    may_fence = remaining_expulsions(view, decision_time.wall_s) != 0
+    unfenced = {
+        n for n in nodes_that_keep_running(view) & {*lost_voters} if not (may_fence and has_proven_device(view, n))
+    }
+    is_pair = view.quorum_spec.model == "fenced_pair"
+    keeps = not needs_majority or (keeps_quorum_without(view, lost_voters) and not (is_pair and unfenced))
+    stuck = frozenset(
+        group
+        for node in (lost_voters if is_pair and not keeps else unfenced)
+        for group in view.occupancy.load(node).hosts
+        if should_group_be_online(view.intent(group))
+    )
     changed_copy = view.copy_with_writes(
         node_down_writes(view, {node for node in lost_voters if node != QUORUM_RESOURCE_VOTER_ID})
     )
     waiting = tuple(
         group
         for group in sorted(view.stored_groups)
-        if fencing_shortfall(changed_copy, group) and not fencing_shortfall(view, group)
+        if group in stuck or (fencing_shortfall(changed_copy, group) and not fencing_shortfall(view, group))
     )
     leads = keeps and bool(changed_copy.authority.up())
     # The coordinator cannot declare the lost nodes down without a majority, so it still needs their acknowledgements.
@@ -69,7 +83,9 @@ def predict_loss(
         view.authority.up().keys().isdisjoint(lost_voters) and can_renew_without_store(view, view.authority.up())
     )
     commits_wait = groups_losing_required_replicas(view, changed_copy)
-    found = predict(view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, baseline=usual)
+    found = predict(
+        view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, unfenced=stuck, baseline=usual
+    )
     return LossForecast(
         lost_voters,
         keeps,

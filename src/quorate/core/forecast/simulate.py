@@ -19,6 +19,7 @@ from quorate.core.failover.decision import Decision
 from quorate.core.forecast.replicas import failover_delays, predicted_replica_statuses
 from quorate.core.forecast.simulate_owner import is_assignment_satisfied, simulate_assignment
 from quorate.core.membership.admission_rules import admission_obstacle
+from quorate.core.membership.keep_running import nodes_that_keep_running
 from quorate.core.membership.quarantine import quarantined_joining_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.quorum_health import keeps_quorum_without
@@ -106,16 +107,17 @@ def predict(
     *,
     leads: bool = True,
     leases_expire: bool = False,
+    unfenced: frozenset[str] = frozenset(),
     baseline: ForecastBaseline | None = None,
 ) -> Prediction:
     """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
     This function modifies `changed_copy`. `leads` says whether the cluster has a coordinator that can move groups. With
-    `leases_expire`, every node loses its lease and stops its groups. `baseline` is an optional, precomputed result of
-    `predict_baseline`.
+    `leases_expire`, every node loses its lease. The groups in `unfenced` wait for an operator. `baseline` is an
+    optional, precomputed result of `predict_baseline`.
     """
     baseline = predict_baseline(current_view, decision_time) if baseline is None else baseline
-    found = _Simulation(changed_copy, decision_time).run(leads=leads, leases_expire=leases_expire)
+    found = _Simulation(changed_copy, decision_time).run(leads=leads, leases_expire=leases_expire, unfenced=unfenced)
     placement_state = PlacementState(current_view, decision_time.wall_s)
     return Prediction(
         tuple(
@@ -154,7 +156,7 @@ class _Simulation:
         self.decided = True
         """True if the cluster had a coordinator until the end of the prediction."""
 
-    def run(self, *, leads: bool, leases_expire: bool = False) -> Prediction:
+    def run(self, *, leads: bool, leases_expire: bool = False, unfenced: frozenset[str] = frozenset()) -> Prediction:
         """Make the coordinator's decisions, and let the owners execute them, until nothing changes."""
         view = self.view
         due = set(view.groups)
@@ -164,7 +166,7 @@ class _Simulation:
         settled = not leads
         self.decided = leads
         for _ in range(MAX_SIMULATION_ROUNDS if leads else 0):
-            batch = decide_batch(view, due & view.groups.keys(), self.decision_time, take=lambda *_: True)
+            batch = decide_batch(view, (due & view.groups.keys()) - unfenced, self.decision_time, take=lambda *_: True)
             for group, result in batch.results.items():
                 self.waits[group] = result.waits
             if not batch.decisions:
@@ -185,7 +187,7 @@ class _Simulation:
             due |= view.groups_affected_by(due)
             self._dirty.clear()
         if leases_expire:
-            self._stop_nodes(sorted(view.authority.up()), "ended")
+            self._stop_nodes(sorted(view.authority.up().keys() - nodes_that_keep_running(view)), "ended")
         unserved = tuple(
             BlockedGroup(group, known.record.owner if known is not None else 0, self._wait_reasons(group), before=False)
             for group in sorted(view.groups, key=lambda group: view.groups[group].record.name.casefold())

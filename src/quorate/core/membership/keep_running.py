@@ -25,6 +25,16 @@ def relies_on_fencing(view: ClusterView) -> bool:
     return view.quorum_spec.model == "fenced_pair" or view.cluster_spec.without_majority == "keep_running"
 
 
+def nodes_that_keep_running(view: ClusterView) -> frozenset[int]:
+    """Return the nodes that are up, and would keep their groups running if they lost the majority now."""
+    return frozenset(node for node, known in view.authority.up().items() if known.record.keeps_running)
+
+
+def all_keep_running(view: ClusterView) -> bool:
+    """Return True if no node would stop its groups if the cluster lost its majority now."""
+    return bool(kept := nodes_that_keep_running(view)) and kept == view.authority.up().keys()
+
+
 def has_proven_device(view: ClusterView, node: int) -> bool:
     """Return True if a level of the node's fence devices has passed a power-off test, and has its secrets."""
     return any(not any(map(missing_secrets, level)) for level in proven_levels(view, node))

@@ -9,6 +9,7 @@ from typing import Final
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality, locality_of
 from quorate.core.authority.timings import MAX_LEASE_S, PROFILES, Timings
 from quorate.core.fencing.pair_waits import FIRST_WAIT_S, fence_time_s, turn_s
+from quorate.core.fencing.targets import proven_levels
 from quorate.core.network.discovery import heartbeat_settings_of, networks_without_heartbeats, node_locations
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
@@ -104,9 +105,14 @@ def short_lease_warnings(view: ClusterView, timings: Timings, wall_s: float) -> 
 def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
     """Return the two `lease_ms` values to offer the user for a cluster with disks: a long one and the default.
 
-    The result is empty if `lease_ms` is already set or the profile is `fast`.
+    The result is empty if `lease_ms` is already set, the profile is `fast`, or all nodes keep running without a lease.
     """
     if view.cluster is None or view.cluster.record.lease_ms or view.cluster.record.profile == "fast":
+        return ()
+    is_pair = view.quorum_spec.model == "fenced_pair"
+    if is_pair or (
+        view.cluster_spec.without_majority == "keep_running" and all(proven_levels(view, node) for node in view.nodes)
+    ):
         return ()
     cluster = replace(view.cluster.record, settled_profile="")
 

@@ -182,7 +182,7 @@ PROBLEMS: Final[Messages] = {
     "import_majority": Message(
         "the addresses will run only while a majority of the nodes is up",
         cause="With keepalived, the last machine takes the addresses, even if it is only partitioned from the others.",
-        remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
+        remedy="give two nodes a witness, or run them as a fenced pair: docs/howto/two-nodes.md",
     ),
     "import_migration": Message(
         "resource {name} will be stopped and started when it moves, without live migration",
@@ -276,8 +276,20 @@ PROBLEMS: Final[Messages] = {
         cause="The type requires it. In the CIB, it is missing, not usable, or depends on a rule.",
         remedy="add it to the properties of the resource",
     ),
+    "import_fenced_pair": Message(
+        "this cluster has two nodes with fence devices: two_node needs a witness, or the quorum model fenced_pair",
+        cause="The file cannot set this model, because each device must first pass a power-off test.",
+        remedy="prefer a witness (docs/howto/two-nodes.md). Or apply the file, test each device with `quorate fence "
+        "test DEVICE --power-off NODE`, and run: quorate quorum set fenced_pair --wait",
+    ),
+    "import_freeze": Message(
+        "no-quorum-policy=freeze corresponds to without_majority=keep_running, which you must set later",
+        cause="The file cannot set this property, because each fence device must first pass a power-off test.",
+        remedy="apply the file, test each node with `quorate fence test DEVICE --power-off NODE`, and run: quorate "
+        "cluster set without_majority=keep_running",
+    ),
     "import_quorum_policy": Message(
-        "no-quorum-policy={policy} was not carried over: nodes without a majority always stop their groups",
+        "no-quorum-policy={policy} was not carried over: nodes without a majority never start or take over groups",
         cause="Otherwise, a group could run on both sides of a broken network.",
         remedy="use three nodes, or add a witness to two nodes: docs/howto/witness.md",
     ),
@@ -413,7 +425,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_witness": Message(
         "this cluster has two nodes: without a witness, the loss of one node can stop all groups",
-        cause="Corosync can let one of two nodes continue alone. Quorate always needs a majority.",
-        remedy="add a witness: docs/howto/witness.md",
+        cause="Corosync can let one of two nodes continue alone. Quorate needs a witness or fence devices for that.",
+        remedy="add a witness, or a fence device for each node: docs/howto/two-nodes.md",
     ),
 }

@@ -67,6 +67,11 @@ PROBLEMS: Final[Messages] = {
         cause="An isolated node still reaches the storage or the witness. It would then stop the other nodes.",
         remedy="use quorate drill kill {node!q} instead",
     ),
+    "drill_node_keeps_running": Message(
+        "{node!n} keeps running without a majority, so nothing would fail over in this drill",
+        cause="The cluster declares such a node down only after fencing, and the node has no tested fence device.",
+        remedy="use quorate drill drain {node!q} instead",
+    ),
     "drill_node_not_ready": Message(
         "not all nodes take groups: {why}",
         cause="A drill begins only if every node could take over groups.",

@@ -89,7 +89,7 @@ PROBLEMS: Final[Messages] = {
     "pair_not_two": Message(
         "a fenced pair needs exactly 2 nodes (now: {count})",
         cause="Each node of a pair continues alone after it has fenced the other one.",
-        remedy="with 3 or more nodes, keep node_majority. With 1, add a node: quorate node add",
+        remedy="with 3 or more nodes, keep node_majority. With 1, add a node: quorate node add HOST",
     ),
     "pair_other_node": Message(
         "{given} is not the other node of this fenced pair",
@@ -184,7 +184,7 @@ PROBLEMS: Final[Messages] = {
     "store_no_further_loss": Message(
         "the cluster does not survive the loss of another voter (voters up: {up} of {voters})",
         cause="If another node with a vote is lost, the others cannot renew their leases. All groups are then "
-        "suspended, or stop.",
+        "suspended, or stop. On nodes that keep running without a majority, they only cannot restart or fail over.",
         remedy="{steps:start the voters that are down, or add a node or a witness host}",
     ),
     "store_without_majority": Message(

@@ -23,7 +23,7 @@ PROBLEMS: Final[Messages] = {
         "fence test {device!q}",
     ),
     "keep_running_maintenance": Message(
-        "groups keep running without a majority, and no node is fenced or declared down",
+        "during this maintenance, groups keep running without a majority, and no node is fenced or declared down",
         cause="The maintenance of the cluster was begun with `--keep-running`.",
         remedy="when all nodes reach each other again, run: quorate cluster maintenance --off",
     ),

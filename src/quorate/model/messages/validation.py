@@ -222,8 +222,7 @@ PROBLEMS: Final[Messages] = {
     "validation_two_machines": Message(
         "a cluster of two machines stops if one of them fails, because one of two votes is no majority",
         cause="A cluster runs as long as a majority of its votes can be reached.",
-        remedy="add a third machine, or a witness, which gives the cluster one more vote: docs/howto/witness.md, "
-        "docs/howto/light-witness.md",
+        remedy="add a third machine, a witness, or a fence device for each machine: docs/howto/two-nodes.md",
     ),
     "validation_two_sites": Message(
         "the machines are at two sites, as the round trips show: {one}; and {other}",

@@ -20,6 +20,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema import api
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import BatchRequest, ChangeResponse
+from quorate.schema.fencing import PowerOffTestRequest
 from quorate.schema.groups import ClusterMaintenanceRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 from quorate.web.pages.settings import (
@@ -284,8 +285,23 @@ def setting_field(kind: str, known: PropertyView, text: str) -> FormField:
     )
 
 
-def cluster_dialog(here: str, verb: str, summary: ClusterSummary) -> Dialog | None:
+def cluster_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog for a cluster-wide action, or None if there is no such action."""
+    if verb == "maintenance":
+        keep = "yes" if form.get("keep_running") else ""
+        values = (("", "act as usual"), ("yes", "keep running, do not fence"))
+        return Dialog(
+            "Begin the maintenance of the cluster",
+            "",
+            api.SET_CLUSTER_MAINTENANCE(body=ClusterMaintenanceRequest(keep_running=bool(keep))),
+            here,
+            "/",
+            "quorate cluster maintenance" + (keep and " --keep-running"),
+            "overview",
+            (FormField("keep_running", "If the nodes lose contact", keep, values),),
+            "The cluster does not start, restart or move groups until somebody ends the maintenance.",
+            undo="/cluster/end-maintenance",
+        )
     if verb == "confirm-old-cluster-off":
         return Dialog(
             "Confirm that the old machines are off",
@@ -313,6 +329,21 @@ def cluster_dialog(here: str, verb: str, summary: ClusterSummary) -> Dialog | No
         return None
     title, command, request = known[verb]
     return Dialog(title, "", request, here, "/", command, "overview")
+
+
+def power_off_dialog(here: str, device: str, node: str) -> Dialog:
+    """Return the dialog for the test in which a fence device really powers a node off."""
+    return Dialog(
+        "Power {} off and on",
+        node,
+        api.TEST_POWER_OFF(device, body=PowerOffTestRequest(node=node)),
+        here,
+        "/fencing",
+        shlex.join(("quorate", "fence", "test", device, "--power-off", node)),
+        "settings",
+        note=f"This tests {device}. It cuts the power without a shutdown, and ends when the node has booted.",
+        typed_name=node,
+    )
 
 
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:

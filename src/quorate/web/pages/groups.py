@@ -125,7 +125,9 @@ def group_list_page(
     rows = tuple(
         GroupRow(
             group.name,
-            group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_stale),
+            group_badge(
+                group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_outdated(group.owner)
+            ),
             group.owner,
             group.name in risky,
             next_nodes.get(group.name, ""),
@@ -233,7 +235,7 @@ def group_page(
     trouble = group_panel(summary, group, found, log)
     is_told = trouble is not None and trouble.headline == found.headline
     ordered, lanes, lines = _dependency_layout(dependencies.resources)
-    sign = group_badge(group.state, group.desired_state, is_stale=summary.is_stale)
+    sign = group_badge(group.state, group.desired_state, is_stale=summary.is_outdated(group.owner))
     taken = taken_offline_text(summary.clock, changes, group.name) if sign[0] == "off" else ""
     resources = {resource.name: resource for resource in group.resources}
     return GroupPage(

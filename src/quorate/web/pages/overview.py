@@ -15,9 +15,11 @@ from quorate.output.cluster_summary import (
     ClusterSummary,
     StatusIndicator,
     availability_indicator,
+    groups_in_doubt,
     groups_without_failover_target,
     is_in_transition,
     is_online_if_desired,
+    majority_loss_text,
     node_loss_forecasts,
     quorum_critical_nodes,
     unavailable_groups,
@@ -145,6 +147,7 @@ def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> boo
 def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> SummaryCard:
     status, question = summary.status, "Is everything served?"
     online = sum(group.state == "online" for group in status.groups)
+    online -= 0 if summary.is_stale else len(groups_in_doubt(status))
     taken = {name: taken_offline_text(summary.clock, changes, name) for name, changes in offline.items()}
     known = {name: how for name, how in taken.items() if how}
     others = [group.name for group in status.groups if group.desired_state == "offline" and group.name not in known]
@@ -161,7 +164,7 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
         return SummaryCard(
             question, StatusIndicator("off", "There is nothing to serve yet."), "This cluster has no groups."
         )
-    if not unavailable_groups(status):
+    if not (unavailable_groups(status) or groups_in_doubt(status)):
         return SummaryCard(question, StatusIndicator("on", "Yes, all of it."), text, stale_answer="It was.")
     found = availability_indicator(status)
     words = StatusIndicator(found.icon, f"{found.text}.", found.link, found.name)
@@ -179,9 +182,7 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
             question, StatusIndicator("off", "Not known yet."), "The node has not calculated the forecast yet."
         )
     if fatal:
-        answer = StatusIndicator(
-            "risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster.", "/quorum"
-        )
+        answer = StatusIndicator("risk", f"{majority_loss_text(summary.forecast)}.", "/quorum")
         more = "Too few voters would be left for a majority."
         return SummaryCard(question, answer, more, "/quorum", "See who votes")
     if not groups:
@@ -257,7 +258,9 @@ def _column(
     placed = tuple(
         PlacedGroup(
             group.name,
-            *group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_stale),
+            *group_badge(
+                group.state, group.desired_state, at_risk=group.name in risky, is_stale=summary.is_outdated(group.owner)
+            ),
             came_from=came.get(group.name, ""),
         )
         for group in sorted(shown, key=lambda one: one.name)

@@ -12,6 +12,7 @@ from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.output.badges import node_badge, resource_badge
 from quorate.output.cluster_summary import (
     ClusterSummary,
+    groups_in_doubt,
     groups_without_failover_target,
     is_in_transition,
     is_online_if_desired,
@@ -98,7 +99,8 @@ def group_panel(
     """Return a group's problem panel, or None if the group is healthy and would survive a node failure."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(parse_remedy, found.what_would_help)), find_failed_resource(group.resources)
-    if failed is not None or not (is_online_if_desired(group) or is_in_transition(group)):
+    is_in_doubt = group.name in groups_in_doubt(summary.status)
+    if failed is not None or is_in_doubt or not (is_online_if_desired(group) or is_in_transition(group)):
         if failed is not None:
             remedies = _with_settings_button(remedies, failed)
         elif group.state == "on_hold":
@@ -126,8 +128,9 @@ def group_panel(
         headline = f"If {join_names(nodes, 'or')} is lost, no other node can take {group.name}."
         return ProblemPanel("risk", headline, (), placement_remedies(found, since) or remedies)
     if fatal := quorum_critical_nodes(summary.forecast):
-        headline = f"If {join_names(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
         store = summary.status.store
+        effect = "cannot fail over" if group.owner in store.keeps_running else "stops"
+        headline = f"If {join_names(fatal, 'or')} is lost, the cluster has no majority, and {group.name} {effect}."
         down = [node.name for node in summary.status.nodes if node.voter and node.name not in store.voters_up]
         repairs = (Remedy(f"Repair {node}.", (view_button("nodes", node),)) for node in down)
         return ProblemPanel(

@@ -32,7 +32,7 @@ class QuorumChoice(LocalValue):
     def survives(self, nodes: int) -> str:
         """Describe how many simultaneous failures the cluster survives."""
         if self.needs_two_nodes:
-            return "the failure of one node"
+            return "the failure of one node" + ("" if self.option else ", if its fence device responds")
         losses = (nodes + bool(self.option) - 1) // 2
         what = "machine" if self.option else "node"
         return f"the failure of {pluralize(losses, what)}" if losses else "no failure"
@@ -101,6 +101,14 @@ QUORUM_CHOICES: Final = (
         "azure",
         "Address of the container",
         "azure://CONTAINER/PREFIX?account=NAME",
+        needs_two_nodes=True,
+    ),
+    QuorumChoice(
+        "pair",
+        "Fence devices decide",
+        "a fence device for each node that has passed a power-off test; prefer a witness if you can have one",
+        "fenced_pair",
+        kind="fence_devices",
         needs_two_nodes=True,
     ),
 )

@@ -21,7 +21,7 @@ from quorate.schema.objects import ReasonView
 from quorate.web.pages.dialog import SETTING_FIELD_PREFIX
 
 MAX_REMEDIES: Final = 3
-_COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
+_COMMAND: Final = re.compile(r"(?P<lead>run: |run here: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
 _CONDITION: Final = re.compile(r"(^|[.;] )(if|when|to) [^,.;]*$", re.IGNORECASE)
 """Matches the start of a sentence that is incomplete without its command."""
 _KINDS: Final[Mapping[str, ObjectKind]] = {"group": "groups", "node": "nodes", "resource": "resources"}

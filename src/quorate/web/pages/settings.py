@@ -32,7 +32,7 @@ _SECTIONS: Final = {
     "|instances|needs_",
     "Failover and failback": ".*failback|failover_|required_proof|suspend_",
     "Replicas": ".*standbys|acceptable_|asynchronous_|never_primary",
-    "Heartbeats": "profile|lease_|same_|cross_|route_",
+    "Heartbeats": "profile|lease_|without_majority|same_|cross_|route_",
     "Nodes that fail": "quarantine_|expulsion_|add_evict",
     "Backups": "backup_|checkpoint_",
     "Drills": "drill_",

@@ -37,7 +37,6 @@ from quorate.runtime.command_lines import start_command_hint
 
 if TYPE_CHECKING:
     from quorate.cli.cluster_rebuild import ClusterRebuild
-    from quorate.cli.cluster_setup import RunOnMachine
     from quorate.node.setup.create import SetupOptions
 
 port_option = click.option(
@@ -156,8 +155,6 @@ def create(
     if backup is None:
         refuse_options("without --from", "mapped", "pass_phrase_file", "ask")
     if hosts:
-        from quorate.cli.cluster_setup import ssh_runner
-
         refuse_options("with names of machines", "node_name")
         rebuild, problems = None, list[Problem]()
         if backup is not None:
@@ -170,9 +167,7 @@ def create(
             with collect_refusal(problems):
                 rebuild = read_rebuild(backup, map_nodes, pass_phrase_file, ask=ask)
         checked = _checked_proposal(options, hosts, SshSettings(ssh, sudo), rebuild, problems)
-        _create_over_ssh(
-            session, options, ssh_runner(SshSettings(ssh, sudo), hosts), *checked, rebuild, is_confirmed=yes
-        )
+        _create_over_ssh(session, options, SshSettings(ssh, sudo), hosts, *checked, rebuild, is_confirmed=yes)
     else:
         refuse_options("without names of machines", "ssh", "sudo", "yes", "backup")
         _create_locally(session, options)
@@ -223,15 +218,18 @@ def _create_locally(session: Session, options: SetupOptions) -> None:
 def _create_over_ssh(
     session: Session,
     options: SetupOptions,
-    run: RunOnMachine,
+    ssh: SshSettings,
+    hosts: tuple[str, ...],
     proposal: ClusterProposal,
     tried_prefix: str,
     rebuild: ClusterRebuild | None,
     *,
     is_confirmed: bool,
 ) -> None:
-    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed
+    from quorate.cli.cluster_setup import ClusterSetup, SetupStepFailed, ssh_runner
+    from quorate.cli.pair_setup import STEP_TIMEOUT_S, offer_two_node_choices
 
+    run = ssh_runner(ssh, hosts)
     if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
         verb = "Add the new nodes to" if proposal.nodes[0].is_node else "Create"
         if prompt(f"{verb} cluster {options.name}? (yes/no)", "--yes").casefold() not in {"y", "yes"}:
@@ -261,8 +259,14 @@ def _create_over_ssh(
         print_problem(problem)
     echo(f"cluster {status.name} runs on {', '.join(node.name for node in status.nodes)}")
     _print_timings(status.profile)
-    if len(status.nodes) == 2:
-        echo("two nodes need a third vote to survive the loss of one: quorate quorum set")
+    if len(status.nodes) == 2 and not (status.store.further_losses or status.store.is_fenced_pair):
+        machines = {node.name: node.machine for node in proposal.nodes}
+        try:
+            offer_two_node_choices(
+                status.nodes, machines, ssh_runner(ssh, hosts, STEP_TIMEOUT_S), may_ask=not is_confirmed
+            )
+        except SetupStepFailed as failed:
+            session.fail([failed.problem], ExitStatus.FAILED)
     return echo("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
 
 

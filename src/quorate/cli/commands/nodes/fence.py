@@ -12,6 +12,7 @@ from quorate.cli.prompts import prompt
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
+from quorate.cli.remote_hosts import echo_progress_line
 from quorate.cli.secret_files import read_secret_files, secret_file_option
 from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
 from quorate.cli.terminal import echo
@@ -252,9 +253,8 @@ def _test_power_off(session: Session, device: str, node: str, *, is_confirmed: b
         if not is_confirmed and (typed := prompt(f"To power {name} off and on, type its name", "--yes")) != name:
             raise Refused([error("fence_not_confirmed", given=quote_name(typed), node=name)])
         if not session.as_json:
-            echo(
-                f"{name} is being powered off and on. If this command is cut off, see: quorate fence list {device}",
-                err=True,
+            echo_progress_line(
+                f"{name} is being powered off and on. If this command is cut off, see: quorate fence list {device}"
             )
         session.wait_s = session.wait_s or POWER_OFF_TEST_TIMEOUT_S
         session.retry_for(session.wait_s)
