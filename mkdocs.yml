@@ -50,6 +50,7 @@ nav:
       - howto/names.md
       - howto/cluster-address.md
   - Quorum and fencing:
+      - howto/two-nodes.md
       - howto/witness.md
       - howto/quorum-disk.md
       - howto/light-witness.md
