@@ -70,7 +70,6 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "node restart node1": ("group web moves from node1 to node2", "site, addr go offline", "addr, site come online"),
     "node upgrade node1": (),
     "group move --cancel spare": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
-    "fence test pdu --power-off node2": (),  # last, because it needs an idle node
     "group create new": ("group new gets the owner node2",),
     "group delete idle --force": (),
     "group depends-on web [spare]": (),
@@ -137,6 +136,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "history revert REVISION": (),
     "incident note 55 text": (),
     "cluster operations --cancel OPERATION": (f"group spare stays on node2: {OWN_USER} cancelled the move",),
+    "fence test pdu --power-off node2": (),  # last, because it needs an idle node
 }
 """Every changing command, with texts that its preview must show. Without texts: no resource stops, starts or moves."""
 
