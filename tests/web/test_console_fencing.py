@@ -30,6 +30,8 @@ async def submit(browser: Browser, path: str, **fields: str) -> int:
 
 @pytest.mark.slow
 async def test_stranded_node_offers_only_the_confirmation_that_its_peer_is_off(browser: Browser) -> None:
+    await browser.person("bob", "operator")  # a worker usually handles the dry runs of this role
+    await browser.sign_in("bob")
     pair, path = await strand(browser.world), "/nodes/node2/confirm-off"
     page = (await browser.http.get("/")).text
     assert "Its groups keep running." in page

@@ -146,7 +146,8 @@ def _make_endpoint(
         data = await _receive_body(request, route.body_limit(caller.role))
         if data:  # a caller can hold back the bodies of many requests, and then send them together
             await request.state.share.wait_for_turn()
-        if route.runs_in_worker(caller.role, request.query_params):
+        is_stranded = route.handler in STRANDED_PAIR_HANDLERS and context.stranded_pair() is not None
+        if route.runs_in_worker(caller.role, request.query_params) and not is_stranded:
             return await _respond_in_worker(context, route, request, data, text_width)
         limited, query_node = restrict_context(caller, context), _node_querier(forwarder, caller)
         checks_preview = bool(request.query_params.get("if_preview")) and not is_preview
@@ -167,7 +168,7 @@ def _make_endpoint(
             else parse_body(data, route.input_type)
         )
         call = ApiCall(limited, caller, request.path_params, request.query_params, body, query_node)
-        if route.handler in STRANDED_PAIR_HANDLERS and context.stranded_pair() and "follow" not in call.query:
+        if is_stranded and "follow" not in call.query:
             query = {name: value for name, value in call.query.items() if name != "change_id"}
             call, checks_preview = replace(call, query=query), False  # both need the cluster database
         if route.handler in SINGLE_CHANGE_HANDLERS:

@@ -161,9 +161,11 @@ async def run_power_off_test(call: ApiCall[PowerOffTestRequest]) -> ChangeRespon
         lambda view, at: power_off_test.request_power_off_test(view, call.name, call.body, at),
         lambda view, _: power_off_test.until_tested(find_or_refuse(find_node, view, call.body.node).node),
     )
+    if done.outcome != "failed":
+        return done
     view = call.context.view
     test = fence_history(view, find_or_refuse(find_node, view, call.body.node).node).test
-    if done.outcome != "failed" or test is None:
+    if test is None:
         return done
     return replace(done, problems=(error("power_off_test_failed", where="node", node=done.name, why=test.problem),))
 

@@ -64,6 +64,9 @@ class _WorkerContext(FrozenReadContext, kw_only=True):
     _ids: random.Random
     secret_keys: SecretKeys = _NoKeys()
 
+    def stranded_pair(self) -> None:
+        """Return None, because the daemon itself handles the requests of a stranded pair."""
+
     def report(self) -> SentinelReport | None:
         return self._report
 
