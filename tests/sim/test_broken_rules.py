@@ -7,7 +7,9 @@ clusters, it has a scenario in `simulator.scenarios.scenarios`.
 from __future__ import annotations
 
 import pytest
+from in_soak import variant
 from simulator.broken_rules.rules import BrokenRule
+from simulator.keep_running.runs import SCRIPTS, run_keep_running
 from simulator.random_cluster import draw, draw_with_silences
 from simulator.recovery.episodes import run_episodes
 from simulator.run import run
@@ -46,6 +48,23 @@ FROM_SILENCES = {
 FROM_EPISODES = {BrokenRule.HEARD_MEANS_WORKING: 0, BrokenRule.WAIT_WITHOUT_EXIT: 32}
 """The same for the rules without which groups stay down."""
 
+FROM_KEEP_RUNNING = {
+    BrokenRule.FLAG_USED_FIRST: 1,
+    BrokenRule.FORM_DESPITE_FLAG: 14,
+    BrokenRule.PLACE_ON_SUSPECT: 9,
+    BrokenRule.FLAG_CLEARED_FIRST: 141,
+    BrokenRule.FLAG_DROPPED_IN_OUTAGE: 317,
+    BrokenRule.DECLARE_DESPITE_FLAG: 6,
+    BrokenRule.FLAG_OUTLIVES_REBOOT: 99,
+    BrokenRule.STORAGE_WITHOUT_LEASE: 18,
+    BrokenRule.ROLE_WITHOUT_LEASE: 12,
+    BrokenRule.EXTENSION_LOST_IN_EXEC: 12,
+    BrokenRule.FENCE_ONCE: 9,
+    BrokenRule.ONLY_AUTHOR_FENCES: 24,
+    BrokenRule.TRUST_UNPROVEN_DEVICE: 13,
+}
+"""The same for rule 18. `./test` runs the first three."""
+
 FROM_SCENARIOS = tuple((scenario, rule) for scenario in SCENARIOS for rule in scenario.catches)
 
 
@@ -70,6 +89,17 @@ def test_checker_of_promise_6_notices_a_broken_rule_with_random_seeds(rule: Brok
     assert not run_episodes(caught.seed).problem
 
 
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    "rule",
+    [pytest.param(rule, id=rule.name, marks=variant if at > 2 else ()) for at, rule in enumerate(FROM_KEEP_RUNNING)],
+)
+def test_checkers_notice_a_broken_rule_of_nodes_that_keep_running(rule: BrokenRule) -> None:
+    seeds = (FROM_KEEP_RUNNING[rule] + step * len(SCRIPTS) for step in range(SEEDS))  # all with the same script
+    caught = next(result for seed in seeds if (result := run_keep_running(seed, broken_rule=rule)).problem)
+    print(f"{rule.description}: caught by seed {caught.seed}: {caught.problem}")
+
+
 @pytest.mark.parametrize(("simulated", "rule"), FROM_SCENARIOS, ids=lambda value: value.name)
 def test_checkers_notice_a_broken_rule_in_its_scenario(simulated: Scenario, rule: BrokenRule) -> None:
     problem = simulated.run(broken_rule=rule).problem
@@ -78,6 +108,6 @@ def test_checkers_notice_a_broken_rule_in_its_scenario(simulated: Scenario, rule
 
 
 def test_every_rule_can_be_broken_and_every_broken_rule_has_a_test() -> None:
-    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *(rule for _, rule in FROM_SCENARIOS)}
+    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *FROM_KEEP_RUNNING, *(rule for _, rule in FROM_SCENARIOS)}
     assert caught == set(BrokenRule)
-    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 18))
+    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 19))

@@ -18,6 +18,8 @@ from quorate.cli.session import refuse_options
 from quorate.cli.terminal import echo, echo_json, echo_progress
 from quorate.model.text.formatting import pluralize
 from simulator.broken_rules.rules import BrokenRule
+from simulator.fenced_pair.runs import run_pair
+from simulator.keep_running.runs import run_keep_running
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
 from simulator.recovery.episodes import run_episodes
 from simulator.run import Result, replay_command, run
@@ -83,6 +85,10 @@ def _run_seed(job: tuple[int, str, str], *, trace: bool = False) -> Result:
     rule = BrokenRule[broken_rule] if broken_rule else None
     if kind == "recovery":
         return run_episodes(seed, broken_rule=rule, trace=trace)
+    if kind == "keep-running":
+        return run_keep_running(seed, broken_rule=rule, trace=trace)
+    if kind == "fenced-pair":
+        return run_pair(seed, trace=trace)
     return run(KINDS[kind](seed, broken_rule=rule), trace=trace)
 
 
@@ -108,6 +114,8 @@ def _run_seed(job: tuple[int, str, str], *, trace: bool = False) -> Result:
     "--silences", "kind", flag_value="silences", help="Only silences of all networks, and changes of timings."
 )
 @click.option("--recovery", "kind", flag_value="recovery", help="Hours of faults and daily work; groups must serve.")
+@click.option("--keep-running", "kind", flag_value="keep-running", help="Nodes keep running, and have fence devices.")
+@click.option("--fenced-pair", "kind", flag_value="fenced-pair", help="Two nodes whose tie-breaker is fencing.")
 @click.option("--few-voters", "kind", flag_value="few-voters", help="Only three of four to seven nodes vote.")
 @click.option(
     "--broken-rule",
@@ -135,6 +143,8 @@ def simulate(
     Example:
       scripts/simulate --seeds 1000
     """
+    if kind == "fenced-pair":
+        refuse_options("with --fenced-pair", "broken_rule")
     if seed is not None:
         refuse_options("with --seed", "seeds", "first", "workers", "as_json")
         result = _run_seed((seed, broken_rule or "", kind or "cluster"), trace=trace)

@@ -114,6 +114,7 @@ class SimService:
             handover=parts.handover,
             suspicion_delay=parts.patience,
             lease_change=parts.lease_change,
+            keep_running=parts.keep_running,
         )
         membership.paces = self._options.paces(machine.number)
         ahead_s = (machine.number - 1) * self._options.wall_step_s

@@ -35,6 +35,8 @@ class Machine:
         self.paused_until: dict[ProcessName, float] = {"sentinel": 0.0, "service": 0.0, "host": 0.0, "kernel": 0.0}
         self.lease_until = 0.0
         """The end of the node's lease, which a real node keeps in shared memory."""
+        self.granted_until = 0.0
+        """The end of the real lease, if `lease_until` is later because the node keeps running; otherwise 0.0."""
         self.ending_s = 0.0
         """The time G that belongs to this lease."""
         self.freezing_s = 0.0

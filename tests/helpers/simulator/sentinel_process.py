@@ -100,7 +100,7 @@ class SimSentinel:
         """Start the sentinel. `ended` is the incarnation whose end it confirms; empty if it cannot confirm an end."""
         machine = self._machine
         self.loop, self._thaw_is_due = self._new_loop(next(self._sessions), ended), False
-        machine.lease_until = 0.0
+        machine.lease_until = machine.granted_until = 0.0
         self._watchdog.disarm()  # a previous sentinel may have armed it, but no process of that time runs any more
         self._host.thaw()
         self._host.start()
@@ -254,7 +254,7 @@ class SimSentinel:
                 case ThawGroups(by=by):
                     self._resume(by)
                 case PublishLeaseExpiry(until=until, ending_s=ending_s):
-                    machine.lease_until, machine.ending_s = until, ending_s
+                    machine.lease_until, machine.ending_s, machine.granted_until = until, ending_s, output.granted_until
                     machine.freezing_s = FREEZE_DEADLINE_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
                     loop.watchdog_s = self._options.watchdog_s
@@ -356,6 +356,7 @@ class SimSentinel:
             self._timeline.trace(machine.number, f"kills what is frozen: {reason}")
             self._timeline.counts[(15, "kill without thawing")] += 1
         machine.lease_until, machine.freezing_s = min(machine.lease_until, machine.clock()), 0.0
+        machine.granted_until = 0.0
         within = self._timeline.chance.uniform(0.05, 0.9) * self._machine.ending_s
         self._host.die(within, restart=not self._host.leftovers)
         self._host.thaw()

@@ -117,7 +117,7 @@ class SimStorageProcess:
         self._take_order(keeping)
         for _ in range(MAX_STEPS):
             now = machine.clock()
-            action = keeping.step(now, machine.lease_until)
+            action = keeping.step(now, machine.granted_until or machine.lease_until)
             match action:
                 case None:
                     break
@@ -160,7 +160,7 @@ class SimStorageProcess:
         keeping.mode = desired_claim_mode(
             here=True,
             leaving=loop.membership.leaving,
-            lease_held=machine.clock() < machine.lease_until,
+            lease_held=machine.clock() < (machine.granted_until or machine.lease_until),
             may_run=True,
             alone_for_s=machine.clock() - self._alone_since,
             timings=self._options.timings,

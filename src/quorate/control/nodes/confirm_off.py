@@ -92,4 +92,6 @@ def _receives_heartbeats(view: ClusterView, receiver: int, sender: int) -> bool:
     known, member = view.paths.get(receiver), view.authority.members[receiver].record
     if known is None or known.record.incarnation != member.incarnation:
         return False
+    if (request := view.authority.joins.get(receiver)) and request.record.incarnation != member.incarnation:
+        return False  # the receiver has restarted, and no coordinator has replaced its records yet
     return any(sender in nodes for nodes in known.record.heard.values())

@@ -107,7 +107,10 @@ class ClusterFormation:
         confirmed = attestation is not None and attestation.kind == "confirmed"
         if view.expulsions_left == 0 and not confirmed and old.record.node not in (context.node, *view.joins):
             # Too many nodes were declared down recently, so an operator must check first
-            # (`core.membership.expulsion_limit`).
+            # (`core.membership.expulsion_limit`). The operator can confirm only a suspected node as off.
+            if old.record.keeps_running and self._forming_condition(context, old=old):
+                self._suspect(context, old)
+                self._wait_began_at = 0.0
             return
         proof: StopProof = attestation.kind if attestation is not None else ""
         if context.has_confirmed_end(peer_of(old.record)):
@@ -170,7 +173,8 @@ class ClusterFormation:
         # Acknowledgements replace the store only if the nodes that are up can block every majority (rule 4).
         return "" if context.view.blocks_majority(up) else "too few votes to block"
 
-    def _suspect_and_wait(self, context: StepContext, old: Versioned[MemberRecord], boot_id: str) -> None:
+    def _suspect(self, context: StepContext, old: Versioned[MemberRecord]) -> bool:
+        """Mark the previous coordinator as suspected. Return True once etcd has confirmed that."""
         if self._suspected != peer_of(old.record):
             self._suspected, self._written_revision, self._wait_began_at = peer_of(old.record), 0, 0.0
         if self._written_revision and old.revision > self._written_revision:
@@ -179,9 +183,12 @@ class ClusterFormation:
                 self._backoff_until = context.now + SUSPICION_BACKOFF_FACTOR * context.timings.declaration_wait_s
             self._written_revision, self._wait_began_at = 0, 0.0
             context.schedule(self._backoff_until)
-            return
-        if not self._written_revision:
+        elif not self._written_revision:
             self._record_or_adopt_suspicion(context, old)
+        return bool(self._written_revision)
+
+    def _suspect_and_wait(self, context: StepContext, old: Versioned[MemberRecord], boot_id: str) -> None:
+        if not self._suspect(context, old):
             return
         if self._may_run_without_lease(context, old.record):
             self._wait_began_at = 0.0

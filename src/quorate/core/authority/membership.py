@@ -177,11 +177,12 @@ class Membership:
         """Run one step of the membership protocol. `busy` identifies the etcd requests that are in flight."""
         if not self._adopted:  # send no new order until the previous daemon's state is known
             return MembershipStepResult(self._order, (), (), None)
+        context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         if view.position.revision == 0 and not self.leaving:
+            self._suspicion_delay.observe_outage(context)
             # This daemon has read nothing from the store yet, so the previous daemon's order stays in effect. An order
             # built from an empty view would take the lease from a healthy node if the store is down, too.
             return MembershipStepResult(self._order, (), (), None)
-        context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
         silent = self._suspicion_delay.unreachable_peers(context)
         self._step_incarnation(context)

@@ -67,6 +67,11 @@ class SuspicionDelay:
             peer for peer in (*report.silent, *stuck, *self._revoked(context)) if peer.node not in self.awaited
         )
 
+    def observe_outage(self, context: StepContext) -> None:
+        """Note the silent peers in a daemon that has started during an outage, and cannot read the store yet."""
+        if context.report.runs_without_lease:
+            self._track_lease_expiry(context)
+
     def _revoked(self, context: StepContext) -> Iterator[Peer]:
         """Yield the peers that etcd records as up, but whose own heartbeats have said "not up" for too long.
 

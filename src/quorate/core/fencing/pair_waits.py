@@ -52,6 +52,7 @@ class FenceWait:
     def __init__(self, plan: FencePlan, now: float) -> None:
         self._plan = plan
         self._began_at = self._responded_at = now
+        self._was_overdue = False
         self._is_on: dict[int, bool | None] = {}
         """The last status from each level, by its index. None if the level did not respond."""
 
@@ -59,8 +60,10 @@ class FenceWait:
         """Record the response of a level's devices to `status`: the peer's power, or None after a failure."""
         if is_on is not None:
             have_all_failed = len(self._is_on) == len(self._plan.levels) and not self.responding_levels()
-            if have_all_failed or self._is_overdue(now):
+            # A device that is always late is only slow. If each response began a new wait, the wait would never end.
+            if have_all_failed or (self._is_overdue(now) and not self._was_overdue):
                 self._began_at = now + DEVICE_RETURN_WAIT_S
+            self._was_overdue |= self._is_overdue(now)
             self._responded_at = now
         self._is_on[level] = is_on
 

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from enum import Enum
 
 from quorate.core.authority.admission import AdmissionController
 from quorate.core.authority.cluster_formation import ClusterFormation
 from quorate.core.authority.coordinator_handover import CoordinatorHandover
 from quorate.core.authority.failure_detection import FailureDetector
+from quorate.core.authority.keep_running import KeepRunningSwitch
 from quorate.core.authority.lease import Lease
 from quorate.core.authority.lease_change import LeaseTimeAdjuster
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.suspicion_delay import SuspicionDelay
+from quorate.core.fencing import targets
+from quorate.core.fencing.schedule import FenceSchedule
 from quorate.core.network.sessions import PeerSessions
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.sentinel.loop import SentinelLoop
 from simulator.broken_rules import in_the_daemon as service
 from simulator.broken_rules import in_the_sentinel as sentinel
+from simulator.broken_rules import keep_running as kept
 from simulator.member_disk import MemberDisk
 
 
@@ -39,6 +45,9 @@ class Parts(LocalValue):
     patience: type[SuspicionDelay] = SuspicionDelay
     lease_change: type[LeaseTimeAdjuster] = LeaseTimeAdjuster
     disk: type[MemberDisk] = MemberDisk
+    keep_running: type[KeepRunningSwitch] = KeepRunningSwitch
+    fence_schedule: type[FenceSchedule] = FenceSchedule
+    fence_levels: Callable[[ClusterView, int], tuple[targets.FenceLevel, ...]] = targets.fence_levels
 
 
 class BrokenRule(Enum):
@@ -190,6 +199,58 @@ class BrokenRule(Enum):
     WAIT_FOR_OWN_LEASE = (
         "17: a node waits for the wanted lease, and not for the one in the record of the silent node",
         Parts(suspicions=service.WaitsForOwnLease),
+    )
+    FLAG_USED_FIRST = (
+        "18: K1, a node keeps running before its record has the flag",
+        Parts(keep_running=kept.UsesFlagFirst),
+    )
+    FLAG_CLEARED_FIRST = (
+        "18: K2, a node clears its flag while its sentinel still uses it",
+        Parts(keep_running=kept.ClearsFlagFirst),
+    )
+    FLAG_DROPPED_IN_OUTAGE = (
+        "18: K2, the end of a maintenance also applies to a node without a lease",
+        Parts(keep_running=kept.StopsWithoutLease),
+    )
+    DECLARE_DESPITE_FLAG = (
+        "18: K3, a node that keeps running is declared down after the usual wait",
+        Parts(suspicions=kept.DeclaresAfterWait),
+    )
+    FORM_DESPITE_FLAG = (
+        "18: K3, a starting node replaces a coordinator that keeps running after the usual wait",
+        Parts(formation=kept.FormsAfterWait),
+    )
+    FLAG_OUTLIVES_REBOOT = (
+        "18: K4, a later incarnation does not end the wait for fencing",
+        Parts(suspicions=kept.IgnoresLaterIncarnation),
+    )
+    STORAGE_WITHOUT_LEASE = (
+        "18: K5, the extended expiry also counts for the quorum storage",
+        Parts(lease=kept.HidesRealLease),
+    )
+    ROLE_WITHOUT_LEASE = (
+        "18: K5, the extended expiry also counts for the coordinator's role",
+        Parts(lease=kept.ExtendsRole),
+    )
+    EXTENSION_LOST_IN_EXEC = (
+        "18: K5, a sentinel forgets the extended expiry when it re-executes itself",
+        Parts(lease=kept.ForgetsExtension),
+    )
+    FENCE_ONCE = (
+        "18: K6, fencing that has failed is not repeated",
+        Parts(fence_schedule=kept.FencesOnce),
+    )
+    ONLY_AUTHOR_FENCES = (
+        "18: K6, only the author of the suspicion fences a coordinator",
+        Parts(fence_schedule=kept.LeavesFencingToAuthor),
+    )
+    PLACE_ON_SUSPECT = (
+        "18: K7, a node that waits for fencing gets groups",
+        Parts(service=kept.PlacesOnSuspects),
+    )
+    TRUST_UNPROVEN_DEVICE = (
+        "18: K8, a device counts without a power-off test",
+        Parts(fence_levels=targets.configured_levels),
     )
 
     def __init__(self, description: str, parts: Parts) -> None:
