@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import closing
 from pathlib import Path
 from typing import ClassVar
 
@@ -19,6 +20,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import ResourceType
 from quorate.wire.host_channel import Open, ReportedState
+from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
 USUAL = (0.1,) * 10
 
@@ -100,3 +102,13 @@ async def test_disk_that_responds_to_no_read_hangs_unless_there_is_an_outage(tmp
     await pass_time(60.0)
     assert hangs == [f"the disk {disk} hangs: it has not responded for 60 s"] * (gap_s < 1)
     await watch.stop()
+
+
+def test_checks_are_excused_for_as_long_as_the_node_keeps_running_without_a_lease(tmp_path: Path) -> None:
+    outages = after(*USUAL)
+    with closing(LeaseWriter(tmp_path / "lease")) as writer, closing(LeaseReader(tmp_path / "lease")) as page:
+        writer.write(1, 1312.0, granted_until_s=1012.0)
+        outages.watch_lease(page, 1300.0, 12.0)
+        writer.write(1, 1313.0)
+        outages.watch_lease(page, 1301.0, 12.0)
+    assert [outages.may_have_affected(at_s) for at_s in (1300.0, 1420.0, 1430.0)] == [True, True, False]

@@ -24,6 +24,7 @@ class PairTicket(Value, frozen=True, kw_only=True):
 
     id: str
     boot_id: str
+    """The boot in which the ticket is valid, qualified by cluster and node."""
     peer_ticket: str = ""
     """The peer's ticket to which this one is bound. It is set only once."""
     peer_boot_id: str = ""

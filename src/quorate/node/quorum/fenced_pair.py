@@ -47,7 +47,9 @@ class FencedPairTask:
 
     def __init__(self, context: NodeContext, caller: FenceCaller, checks_fail: Callable[[], bool]) -> None:
         self._context = context
-        self.state = PairState(context.file_paths, context.membership.boot_id)
+        # `/run` also outlives `node cleanup`, after which this machine can join a pair as another node.
+        self._scope = f"{context.membership.boot_id}/{context.identity.cluster_id}/{context.node}"
+        self.state = PairState(context.file_paths, self._scope)
         self.fencer = PairFencer(context, self.state, caller, checks_fail)
         self._members = MemberPairManager(context)
         self._temporary_member = TemporaryMemberRunner(context)
@@ -176,7 +178,7 @@ class FencedPairTask:
         state, peer = self.state, self.fencer.peer
         match step:
             case rules.DrawTicket():
-                state.save_ticket(PairTicket(id=os.urandom(12).hex(), boot_id=self._context.membership.boot_id))
+                state.save_ticket(PairTicket(id=os.urandom(12).hex(), boot_id=self._scope))
                 self._update_plan()
             case rules.SaveTicket(ticket=ticket):
                 state.save_ticket(ticket)
