@@ -23,7 +23,8 @@ PAGE = (Path(__file__).parents[2] / "docs/howto/copies.md").read_text()
 NODES = (1, 2, 3)
 TIMEOUT_S = 90.0
 FILE = "/etc/haproxy/haproxy.cfg"
-FRONT_END = "frontend web\n  bind :80\n  http-request return status 200 content-type text/plain string {}\n"
+FRONT_END = "frontend web\n  bind :80\n  http-request return status 200 content-type text/plain lf-string %%H\n"
+"""It responds with the host name, so that the file is the same on all nodes."""
 
 
 def output(lab: Lab, machine: int | str, command: str) -> str:
@@ -34,7 +35,7 @@ def output(lab: Lab, machine: int | str, command: str) -> str:
 
 def answering(lab: Lab) -> int:
     """Return the node whose HAProxy responds to a client at the virtual IP; 0 if none does."""
-    return int(output(lab, "client", f"curl -s -m 1 http://{VIRTUAL_IP}/") or 0)
+    return int(output(lab, "client", f"curl -s -m 1 http://{VIRTUAL_IP}/").removeprefix("node") or 0)
 
 
 def processes(lab: Lab, *nodes: int) -> list[str]:
@@ -59,7 +60,7 @@ def lab() -> Iterator[Lab]:
         made.bootstrap(lambda _: None).bring_up()
         until("all nodes vote", lambda: len(voters_up(made)) == 3, TIMEOUT_S)
         for node in NODES:  # as after the installation: the unit is enabled, and runs
-            output(made, node, f"printf '{FRONT_END.format(node)}' >>{FILE}; cp {FILE} {FILE}.good")
+            output(made, node, f"printf '{FRONT_END}' >>{FILE}; cp {FILE} {FILE}.good")
             output(made, node, "systemctl enable haproxy; systemctl restart haproxy")
         gateway = CLIENT_NETWORK.address(made.machine("client").host)
         recipe = PAGE.partition("Then run on any node:\n\n")[2].partition("\n\n")[0]
@@ -163,10 +164,12 @@ def test_rolling_restart_moves_the_address_once_and_a_reload_never(lab: Lab) -> 
 
 def test_power_loss_moves_the_address_once(lab: Lab) -> None:
     move = Move(lab)
+    output(lab, move.owner, f"sync {FILE}")  # an earlier test has just rewritten it
     lab.power_off(move.owner)
     move.has_happened()
     lab.power_on(move.owner)
     move.was_the_only_one(assignments=1)
+    assert "frontend web" in output(lab, move.owner, f"cat {FILE}")
 
 
 def test_node_that_was_cut_off_runs_its_instance_again(lab: Lab) -> None:
@@ -178,7 +181,7 @@ def test_node_that_was_cut_off_runs_its_instance_again(lab: Lab) -> None:
     lab.heal()
     move.has_happened()
     move.was_the_only_one(assignments=1)
-    assert output(lab, move.owner, "curl -s -m 5 http://127.0.0.1/") == str(move.owner)
+    assert output(lab, move.owner, "curl -s -m 5 http://127.0.0.1/") == f"node{move.owner}"
 
 
 def has_taken_over(lab: Lab, move: Move) -> bool:
