@@ -45,5 +45,6 @@ def test_checkers_notice_a_broken_rule_of_the_pair_with_random_seeds(rule: Broke
     assert not run_pair(caught.seed).problem
 
 
-def test_checkers_show_the_known_risk_of_a_resync_before_the_first_snapshot() -> None:
-    assert run_pair(1143, has_snapshot=False).problem.startswith("two survivors")
+def test_checkers_show_why_a_wiped_member_must_not_keep_its_id() -> None:
+    assert run_pair(1143, resyncs=True).problem.startswith("two survivors")
+    assert not run_pair(1143).problem

@@ -89,6 +89,7 @@ class FencedCluster(Cluster):
         for node in self.devices.controllers:
             self.devices.power_on(node)
         self.until_complete()
+        self.scenario.cli_json("cluster", "resume-failover")  # ten losses in ten minutes would suspend fencing
         until("the cluster survives the loss of a node", self.is_whole, TIMEOUT_S)
         self.scenario.reset_failures()
 
@@ -101,7 +102,14 @@ def fenced_cluster(name: str, nodes: int, *options: str) -> Iterator[FencedClust
         fence_devices(scenario.lab, SharedDisks(scenario.lab, ("one",))) as devices,
     ):
         devices.create(partial(scenario.cli, 1), *options)
-        yield FencedCluster(scenario, devices)
+        try:
+            yield FencedCluster(scenario, devices)
+        except Exception:
+            for node in filter(devices.is_on, devices.controllers):
+                log = (scenario.lab.directory / f"node{node}/log/service.log").read_text().splitlines()
+                print(f"--- node{node}", *[line for line in log if "fenced pair" in line][-15:], sep="\n")
+                print(quorate(scenario.lab, node, "status").stdout)
+            raise
 
 
 @contextlib.contextmanager

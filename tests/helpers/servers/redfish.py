@@ -36,7 +36,7 @@ class Controller(ThreadingHTTPServer):
         self.resets: list[str] = []
 
     @override
-    def handle_error(self, *_: object) -> None:
+    def handle_error(self, request: object, client_address: object) -> None:
         """Ignore a client that was killed or has lost power."""
         if not isinstance(sys.exception(), OSError):
             raise  # noqa: PLE0704 - the server calls this while it handles the error

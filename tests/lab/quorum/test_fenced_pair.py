@@ -109,12 +109,27 @@ def test_maintenance_suspends_fencing_until_an_operator_fences(pair: FencedClust
 
 
 @pytest.mark.soak
+def test_pair_at_its_expulsion_limit_says_that_it_would_not_fence(pair: FencedCluster) -> None:
+    with watched(pair), pair.undisturbed():
+        pair.scenario.cli(1, "cluster", "set", "expulsion_limit=1")
+        pair.devices.power_off(1)
+        pair.until_alone(2)
+        pair.devices.power_on(1)
+        until(
+            "the pair warns", lambda: "reached its expulsion_limit" in str(shown(pair.lab, "status", on=2)), TIMEOUT_S
+        )
+        assert not pair.is_whole()
+        pair.scenario.cli(2, "cluster", "set", "expulsion_limit=10")
+
+
+@pytest.mark.soak
 def test_owner_that_reboots_with_a_damaged_member_does_not_block_the_pair(pair: FencedCluster) -> None:
     with watched(pair), pair.devices.dead(2):
         pair.devices.power_off(2)
         with state_directory(pair.lab, 2) as state:
             next(state.glob("*/node-2/member/snap/db")).write_bytes(b"damaged" * 10_000)
         pair.devices.power_on(2)
+        until("the group runs again", lambda: pair.is_active_on("node1") or pair.is_active_on("node2"), TIMEOUT_S)
         pair.until_answering("node1", "node2")
 
 

@@ -43,8 +43,7 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
     In such a cluster, the other voter has every committed change (decision 0281).
     """
     voters = {spec.node: spec for spec in nodes if spec.votes}
-    has_witness = quorum.kind not in {"", "fence_devices"}
-    if has_witness or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):
+    if quorum.kind or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):
         return None
     return next(spec for spec in voters.values() if spec.node != node)
 

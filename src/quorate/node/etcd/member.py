@@ -196,7 +196,6 @@ class LocalMember:
         await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
             await self._context.stepped()
-        await self.before_data_loss()
         if self.data_dir.exists():
             log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()

@@ -54,7 +54,7 @@ class FencedPairTask:
         self._members = MemberPairManager(context)
         self._temporary_member = TemporaryMemberRunner(context)
         self._leaderless_since: float | None = None
-        self._signal = self._failure = ""
+        self._signal = self._failure = self._logged = ""
 
     @functools.cached_property
     def _member_file(self) -> LightWitnessStateFile:
@@ -165,6 +165,7 @@ class FencedPairTask:
         if pair.has_leader:
             await self._record_proof()  # first, because the groups wait for it
         self._update_plan()
+        self._log_problem()
         step = rules.next_pair_step(self._inputs(pair))
         if step is not None:
             await self._execute(step, pair)
@@ -205,6 +206,12 @@ class FencedPairTask:
         is_needed = member.replaced_node is not None and self.state.survivor is not None and pair.voters != "alone"
         if not member.is_stopped and (has_failed or not is_needed):
             await member.stop()
+
+    def _log_problem(self) -> None:
+        what = problem.what if (problem := self.problem()) is not None else ""
+        if what and what != self._logged:
+            log.warning("fenced pair", detail=what)
+        self._logged = what
 
     def _publish_signal(self) -> None:
         signal = rules.pair_signal(self.state.ticket, self.state.survivor) if self._is_in_use else ""

@@ -57,7 +57,9 @@ class PairFencer:
         return self._state.ticket.plan if self._state.ticket is not None else FencePlan()
 
     def device_status(self) -> tuple[bool, str]:
-        """Return whether a level of the peer's devices responds, and what is wrong with the others."""
+        """Return whether a level of the peer's devices would be called with success, and what is wrong."""
+        if self._plan.suspended_by:
+            return False, self._plan.suspended_by
         faults = [self._faults.get(level_name(level), "") for level in self._plan.levels]
         return "" in faults, "; ".join(filter(None, faults)) if faults else NO_PROVEN_DEVICE
 
@@ -157,9 +159,10 @@ class PairFencer:
             if self.lacks_majority:
                 due_at = 0.0
             elif self._plan.levels != checked or boot_time_s() >= due_at:
+                self._faults = self._faults if self._plan.levels == checked else {}
                 for level in (checked := self._plan.levels):
                     await self._power_status(level)
-                due_at = boot_time_s() + MONITOR_INTERVAL_S / (6 if self.device_status()[1] else 1)
+                due_at = boot_time_s() + MONITOR_INTERVAL_S / (6 if any(self._faults.values()) else 1)
 
     # ---------------------------------------------------------------- operators
 
@@ -190,7 +193,7 @@ class PairFencer:
     def why_waiting(self) -> str:
         """Return why the silent peer is not fenced yet."""
         failed = self._attempts[-1][1].detail if self._attempts else ""
-        return self._plan.suspended_by or self.device_status()[1] or failed or "this node waits for its turn"
+        return self.device_status()[1] or failed or "this node waits for its turn"
 
     async def write_history(self) -> None:
         """Record the calls and commands from the time without a cluster database. May raise StoreError."""

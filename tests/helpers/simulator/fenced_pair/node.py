@@ -86,8 +86,8 @@ class PairNode:
 
     @property
     def may_continue(self) -> bool:
-        """True if this node continues alone, or would after fencing."""
-        return self.survivor is not None or rules.is_paired(self.ticket)
+        """True if this node continues alone, or would after fencing. A ticket is of no use without a member."""
+        return self.survivor is not None or (rules.is_paired(self.ticket) and bool(self.member.id))
 
     def _clock(self) -> float:
         return self._rate * (self._timeline.now - self._booted_at)
@@ -130,9 +130,10 @@ class PairNode:
         self.ticket = self.ticket if self._broken is Broken.TICKET_ON_DISK else None
         self.survivor = None if self._broken is Broken.RECORD_IN_MEMORY else self.survivor
 
-    def wipe_member(self) -> None:
-        """Set the member's data aside, as `PairState.discard` and `LocalMember` do."""
-        self.ticket = self.survivor = None
+    def wipe_member(self, *, is_damage: bool = False) -> None:
+        """Lose the member's data. The rights go with them only if the daemon sets them aside (`PairState.discard`)."""
+        if not is_damage or self._raft.resyncs:
+            self.ticket = self.survivor = None
         self._raft.members[self.number] = Member(0, [FIRST], self.member.id or self.member.wiped_id)
 
     def _manage_member(self) -> Iterator[None]:
@@ -148,7 +149,8 @@ class PairNode:
                 or rules.may_start_member(self.ticket, self.survivor, self._peer_signal())
             )
             may_start |= self._broken is Broken.FENCE_WITHOUT_TICKET
-            raft.resync(self.number)
+            if raft.resyncs:
+                raft.resync(self.number)
             self.member.runs = may_start and bool(self.member.id) and now >= self.member_fails_until
             if leader is not None and len(leader.state.voters) == 1 and self.number not in leader.state.stopping:
                 if raft.needs_new_member(self.number):

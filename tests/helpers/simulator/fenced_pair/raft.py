@@ -67,8 +67,8 @@ class Raft:
     def __init__(self, chance: random.Random) -> None:
         self.members = {node: Member(node, [FIRST]) for node in (1, 2)}
         self.is_cut = False
-        self.has_snapshot = True
-        """False in a new cluster. Then a wiped member replays the log, which is not safe (decision 0471)."""
+        self.resyncs = False
+        """True if a wiped member keeps its id and replays the log, which is not safe (decision 0471)."""
         self.acknowledged = FIRST
         self._chance = chance
         self._ids = itertools.count(3)
@@ -131,8 +131,6 @@ class Raft:
         if other.term > one.term:
             one.term, one.leads = other.term, False
             return 0
-        if self.has_snapshot and other.wiped_id and len(other.log) == 1:
-            other.log, other.committed, other.applied = one.log[: one.applied + 1], one.applied, one.applied
         common = min(len(one.log), len(other.log)) - 1
         while one.log[common] is not other.log[common]:
             common -= 1

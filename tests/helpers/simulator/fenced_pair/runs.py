@@ -69,12 +69,20 @@ def many_faults(world: PairWorld) -> None:
 
 
 def _recover(world: PairWorld) -> None:
-    """End all faults. The nodes must pair again and stay paired, without a person."""
+    """End all faults. The nodes must pair again and stay paired.
+
+    Only one case needs a person, who forces quorum: one member has lost its data, and the other node its ticket.
+    """
     world.repair()
     _sleep(world, 1.0)
     world.run_until(lambda: world.timeline.now > world.timeline.disturbed_until, RECOVERY_S)
     _sleep(world, 5.0)
-    _expect(world, "a new pair", world.is_paired, RECOVERY_S)
+    if not world.run_until(world.is_paired, RECOVERY_S):
+        intact = [node for node in world.nodes.values() if node.member.id]
+        if len(intact) != 1 or intact[0].may_continue:
+            raise Violation(f"progress: waited {RECOVERY_S:.1f} s for a new pair")
+        world.note("person needed")
+        return
     if world.run_until(lambda: not world.is_paired(), 5.0):
         raise Violation("progress: the nodes do not stay paired")
 
@@ -91,11 +99,11 @@ def _expect(world: PairWorld, what: str, condition: Callable[[], object], within
 SCRIPTS: Final = (one_fault, bad_device, many_faults, many_faults)
 
 
-def run_pair(seed: int, *, broken: Broken | None = None, has_snapshot: bool = True, trace: bool = False) -> Result:
+def run_pair(seed: int, *, broken: Broken | None = None, resyncs: bool = False, trace: bool = False) -> Result:
     """Run the pair of one seed, and judge it."""
     world, script = PairWorld(seed, broken), SCRIPTS[seed % len(SCRIPTS)]
     timeline, began, problem = world.timeline, time.perf_counter(), ""
-    timeline.tracing, world.raft.has_snapshot = trace, has_snapshot
+    timeline.tracing, world.raft.resyncs = trace, resyncs
     world.note("runs")
     try:
         _expect(world, "the first pair", world.is_paired, 2 * STEPS_S)

@@ -129,7 +129,7 @@ class PairWorld:
             case "member failure":
                 node.member_fails_until, node.member.runs, node.member.leads = until, False, False
             case "wipe" if self.raft.has_all_changes(3 - number) and self.nodes[3 - number].may_continue:
-                node.wipe_member()
+                node.wipe_member(is_damage=True)
             case "operator":
                 self.operate(number)
             case _:
