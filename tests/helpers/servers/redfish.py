@@ -12,7 +12,7 @@ import threading
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Final
+from typing import ClassVar, Final
 
 from servers.etcd_pki import certificates
 
@@ -50,7 +50,7 @@ class Controller(ThreadingHTTPServer):
 
 class Request(BaseHTTPRequestHandler):
     server: Controller  # type: ignore[mutable-override]
-    timeout = 10
+    timeout: ClassVar[float | None] = 10.0
 
     def do_GET(self) -> None:
         actions = {"#ComputerSystem.Reset": {"target": f"{SYSTEM}/Actions/ComputerSystem.Reset"}}

@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from quorate.model.base import MutableState
 from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 
-SHIPPED = ClusterSpec(name="sim", id="sim")
+SHIPPED = ClusterSpec(name="sim", id="sim", functional_level=PROTOCOL_RELEASE)
 """A cluster with the defaults that users get."""
 
 
