@@ -17,7 +17,7 @@ from quorate.control.execution.change import (
     with_audit_record,
 )
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import find_node, find_object
+from quorate.control.execution.lookup import find_each, find_node, find_object
 from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
@@ -99,8 +99,13 @@ def requested_device(
         problems += parameter_problems(field, {n: v for n, v in values.items() if v is not None and n in secrets})
     clear = {n: v for n, v in {**device.parameters, **given}.items() if v is not None and n not in secrets}
     if request.plugs is not None:
-        found = ((find_node(view, name, problems, f"plugs.{name}"), plug) for name, plug in request.plugs.items())
-        device = replace(device, plugs={str(node.node): plug for node, plug in found if node is not None})
+        plugs = request.plugs
+
+        def find_plug(view: ClusterView, name: str, problems: list[Problem], _: str) -> tuple[str, str] | None:
+            node = find_node(view, name, problems, f"plugs.{name}")
+            return None if node is None else (str(node.node), plugs[name])
+
+        device = replace(device, plugs=dict(find_each(find_plug, view, plugs, problems, "plugs")))
     return with_secrets(
         with_properties(replace(device, parameters=clear), request.properties, problems), secrets, change_context
     )

@@ -15,7 +15,7 @@ from quorate.model.kinds import ALERT_RECEIVER
 from quorate.model.messages.catalogue import is_known_code
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, AlertMode, AlertReceiver
 from quorate.model.old_names import ALERT_KINDS
-from quorate.model.problems import Problem, error, quote_name, warning
+from quorate.model.problems import Problem, build_capped_problems, error, quote_name, warning
 
 SECRET_NAMES_BY_MODE: Final[dict[AlertMode, frozenset[str]]] = {
     "mail": frozenset({"password"}),
@@ -33,11 +33,9 @@ def _validate(_plan: Plan, receiver: AlertReceiver) -> list[Problem]:
         for kind in receiver.kinds
         if kind != INCIDENT_ALERT_KIND and not is_known_code(ALERT_KINDS.get(kind, kind))
     ]
-    found += [
-        unknown_value_error("secret", name, SECRET_NAMES_BY_MODE[receiver.mode], f"secrets.{name}")
-        for name in receiver.secrets
-        if name not in SECRET_NAMES_BY_MODE[receiver.mode]
-    ]
+    known = SECRET_NAMES_BY_MODE[receiver.mode]
+    unknown = [name for name in receiver.secrets if name not in known]
+    found += build_capped_problems(unknown, lambda name: unknown_value_error("secret", name, known, f"secrets.{name}"))
     target = receiver.target
     match receiver.mode:
         case "mail":
