@@ -25,7 +25,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model.common_properties import to_property_values
 from quorate.model.kinds import ALERT_RECEIVER
 from quorate.model.monitoring.alerts import Alert, AlertDeliveryState, AlertReceiver
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error
+from quorate.model.text.formatting import pluralize
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
@@ -76,6 +77,13 @@ def requested_receiver(
     changed = with_properties(current or AlertReceiver(name=name, mode="mail", target=""), given, problems)
     used = SECRET_NAMES_BY_MODE[changed.mode] - ({"url"} if changed.target else set())
     secrets = {**dict.fromkeys(changed.secrets.keys() - used), **request.secrets}
+    # The rules refuse unknown secrets. To encrypt thousands of them first would block the daemon.
+    unknown = [
+        name for name, value in secrets.items() if value is not None and name not in SECRET_NAMES_BY_MODE[changed.mode]
+    ]
+    if excess := set(unknown[MAX_REPORTED_PROBLEMS:]):
+        problems.append(error("more_problems", more=pluralize(len(excess), "more problem")))
+        secrets = {name: value for name, value in secrets.items() if name not in excess}
     return with_secrets(with_start_time(change_context, current, changed), secrets, change_context)
 
 
