@@ -65,6 +65,23 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
         check_all_have(lab, "kept", 1, 2)
 
 
+def test_resync_that_is_interrupted_by_a_power_loss_of_both_nodes_begins_again() -> None:
+    """Node 1 formed the cluster, so the first entries of the log say that it votes alone."""
+    with on_loopback("d-resync", 2) as lab:
+        Scenario(lab, lambda _: None).bring_up()
+        quorate_output(lab, 2, "group", "create", "kept")
+        data = data_of(lab, 1)
+        lab.freeze(1, "etcd")
+        os.truncate(data_file_path(data), 8192)
+        lab.kill(1, ["etcd"])
+        until("the resync has begun", data.with_suffix(".resync").exists, TIMEOUT_S)
+        lab.power_off(2)
+        lab.power_off(1)
+        assert not data.exists()
+        start(lab, 1, 2)
+        check_all_have(lab, "kept", 1, 2)
+
+
 @pytest.mark.parametrize("nodes", [(1,), (1, 2)], ids=["only-voter", "pair"])
 def test_member_whose_files_were_copied_while_it_ran_skips_no_change(nodes: tuple[int, ...], tmp_path: Path) -> None:
     with on_loopback("d-copied", len(nodes)) as lab:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
+from loop_clock import virtual_time
 
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.messages import Peer, PeerObservation
@@ -24,7 +25,7 @@ from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.etcd.member_rebuild import MemberRebuildTask
 from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.node.etcd.rollback_guard import RollbackGuard
-from quorate.wire.sentinel_channel import RunProcess
+from quorate.wire.sentinel_channel import RunProcess, StopProcess
 
 SETTINGS = Settings(etcd="/bin/true")
 PAIR = [NodeSpec(node=node, name=f"n{node}", fabric_address=f"127.0.0.{node}", client_port=1) for node in (1, 2)]
@@ -104,6 +105,18 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
     assert [path.name for path in context.file_paths.store.iterdir()] == ["node-1.retired-1"]
     assert isinstance(context.sent[-1], RunProcess)
     assert not age.needs_rebuild
+
+
+async def test_member_that_lacks_part_of_the_log_has_neither_clients_nor_the_data_directory(tmp_path: Path) -> None:
+    """With a part of the log, the member can believe that it votes alone. No peer responds here."""
+    context = GivenContext(nodes=PAIR, root=tmp_path, settings=SETTINGS)
+    member = member_of(context, RollbackGuard(context, no, listed))
+    members = tuple(Member(id=n.node, name=f"node-{n.node}", peerURLs=(n.peer_url,)) for n in PAIR)
+    with virtual_time():
+        assert not await member.resync(members)
+    (started,) = (one.argv for one in context.sent if isinstance(one, RunProcess))
+    assert not {f"--data-dir={member.data_dir}", f"--listen-client-urls={PAIR[0].client_url}"} & {*started}
+    assert isinstance(context.sent[-1], StopProcess)
 
 
 def test_member_with_changes_that_the_store_lacks_waits_for_an_administrator(tmp_path: Path) -> None:

@@ -49,6 +49,11 @@ this many. Each query adds an entry to every member's Raft log."""
 MAX_ARCHIVED_DATA_DIRS = 3
 """How many data directories of removed members are kept. Each may be as large as the whole store."""
 
+RESYNC_TIMEOUT_S = 60.0
+"""Seconds in which one of two voters must get all data from the other. After that, the resync begins again."""
+UNLISTED_CLIENT_ADDRESS = "127.0.0.1:0"
+"""etcd needs a client address. With this one, the kernel chooses a port that no daemon knows."""
+
 MEMBER_ABSENCE_THRESHOLD = 4
 """How many times in a row the member must be absent from etcd's list to count as removed. Before that, etcd may
 still be adding it."""
@@ -190,24 +195,64 @@ class LocalMember:
     async def start_empty(self, members: tuple[Member, ...]) -> None:
         """Archive the etcd member's data directory, and restart the member with the same ID but no data.
 
-        This is safe only if the member is a learner, or if etcd has exactly two voters.
+        This is safe only if the member is a learner.
         """
+        await self._set_data_aside()
+        own = self._context.local_spec()
+        self._start(own, self._initial_cluster(own, members), new=False)
+
+    async def resync(self, members: tuple[Member, ...]) -> bool:
+        """Replace the member's data with that of the only other voter. Return False if that voter does not deliver.
+
+        While the empty member replays the log, it can reach an entry at which it was the only voter. If it loses its
+        peer then, it leads with old data. So it has no client port and another directory until it has the whole log.
+        """
+        await self._set_data_aside()
+        own, directory = self._context.local_spec(), self.data_dir.with_name(f"{self.data_dir.name}.resync")
+        initial = self._initial_cluster(own, members)
+        await in_thread(shutil.rmtree, directory, ignore_errors=True)
+        self._run(replace(self._settings(own, initial, new=False), data_dir=directory, client=UNLISTED_CLIENT_ADDRESS))
+        has_all = await self._peer_commits()
+        await self.stop()
+        if has_all:
+            await in_thread(directory.rename, self.data_dir)
+            await in_thread(fsync_directory, directory.parent)
+            self._on_archived()  # the health check may have missed the directory meanwhile
+            self._start(own, initial, new=False)
+        return has_all
+
+    async def _peer_commits(self) -> bool:
+        """Return True once the other voter has committed a new entry, for which this member needs all earlier ones."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(RESYNC_TIMEOUT_S):
+                while True:
+                    with contextlib.suppress(EtcdError):
+                        return bool(await self._etcd_client.members(timeout_s=self._etcd_client.short_timeout_s))
+                    await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)
+        return False
+
+    async def stop(self) -> None:
+        """Stop the member's process, and wait until it has exited."""
         self._context.send_to_sentinel(StopProcess("etcd"))
         await asyncio.sleep(PROMOTION_POLL_INTERVAL_S)  # the sentinel may just have started it again
         while "etcd" in self._context.processes:
             await self._context.stepped()
+
+    async def _set_data_aside(self) -> None:
+        await self.stop()
         if self.data_dir.exists():
             log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()
-        own = self._context.local_spec()
-        self._start(own, self._initial_cluster(own, members), new=False)
 
     def _peer(self, spec: NodeSpec) -> str:
         return f"{spec.fabric_address}:{spec.peer_port}"
 
     def _start(self, own: NodeSpec, initial: tuple[tuple[str, str], ...], *, new: bool) -> None:
+        self._run(self._settings(own, initial, new=new))
+
+    def _settings(self, own: NodeSpec, initial: tuple[tuple[str, str], ...], *, new: bool) -> MemberSettings:
         pki = self._file_paths.pki
-        settings = member_settings(
+        return member_settings(
             own,
             self.data_dir,
             initial,
@@ -216,6 +261,8 @@ class LocalMember:
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
             new=new,
         )
+
+    def _run(self, settings: MemberSettings) -> None:
         self._file_paths.store.mkdir(parents=True, exist_ok=True)
         self._context.send_to_sentinel(
             RunProcess("etcd", etcd_launch_command(settings, self._binary, self._context.installed_etcd))

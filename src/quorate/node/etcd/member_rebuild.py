@@ -67,7 +67,7 @@ class MemberRebuildTask:
         return self._age.problem() or self._age.damage
 
     async def _resync_from(self, other: NodeSpec) -> bool:
-        """Wipe and restart the local etcd member, so that it resyncs from `other`. Return False if unsafe."""
+        """Wipe and restart the local etcd member, so that it resyncs from `other`. Return True if it has all data."""
         context = self._context
         urls = {context.local_spec().peer_url, other.peer_url}
 
@@ -77,12 +77,13 @@ class MemberRebuildTask:
                 can_resync_member(one, self._age.last_seen_log(other.node)) for one in heard
             )
 
+        if "etcd" in context.processes and not self._member.data_dir.exists():
+            await self._member.stop()  # the resync of a previous daemon, which would keep `other` the leader
         members = await fetch_members(context.file_paths, other, urls, MEMBER_LIST_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
             return False
         log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")
-        await self._member.start_empty(members)
-        return True
+        return await self._member.resync(members)
 
     async def _may_rebuild(self) -> bool:
         view = self._view
