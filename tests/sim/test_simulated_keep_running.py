@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 from simulator.keep_running.runs import run_keep_running
 from simulator.keep_running.world import FencedWorld
-from simulator.options import Options
+from simulator.options import FaultKind, Options
 
 from quorate.control.backup.restore_plan import groups_to_stop
 from quorate.control.execution.change import ChangeContext
@@ -33,17 +33,20 @@ def test_nodes_that_keep_running_keep_every_promise(seed: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.no_cover
-def test_daemons_that_restart_during_an_outage_still_wait_for_the_last_link() -> None:
+@pytest.mark.parametrize(
+    ("fault", "at_s"), [("kill_service", 3.0), ("kill_service", 6.9), ("kill_service", 8.0), ("replace_programs", 8.0)]
+)
+def test_daemons_that_restart_during_an_outage_still_wait_for_the_last_link(fault: FaultKind, at_s: float) -> None:
     world = FencedWorld(Options(seed=0, groups=1))
     world.set_keep_running(is_on=True)
     world.await_flags()
     world.sleep(1.0)
     world.protected = set(world.nodes)
     world.fault("silence", 1, 2, for_s=7.0)
-    world.fault("silence", 3, for_s=10.0)
-    world.sleep(3.0)
-    world.fault("kill_service", 1, 2)
-    world.sleep(8.0)
+    world.fault("silence", 3, for_s=12.0)
+    world.sleep(at_s)
+    world.fault(fault, 1, 2, for_s=0.05)
+    world.sleep(13.0 - at_s)
     assert world.whole()
 
 

@@ -111,6 +111,8 @@ class LeaseState:
     acknowledged_at: tuple[tuple[Peer, float], ...]
     ending_s: float
     kept_until: float = 0.0
+    lapsed_at: float = 0.0
+    regained_at: float = 0.0
 
 
 PHASES_WITH_RESOURCES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
@@ -138,6 +140,8 @@ class Lease:
         self.suspension: Suspension | None = None
         self.lapsed_at = 0.0
         """When a lease last expired."""
+        self.regained_at = 0.0
+        """When this node last got a lease while it had none."""
         self.ended = ""
         """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
         nodes take over its groups without waiting (design §4, rule 10)."""
@@ -281,6 +285,8 @@ class Lease:
             acknowledged_at=tuple(self._acknowledged_at.items()),
             ending_s=self.ending_s,
             kept_until=self.kept_until,
+            lapsed_at=self.lapsed_at,
+            regained_at=self.regained_at,
         )
 
     def restore(self, state: LeaseState) -> None:
@@ -288,6 +294,7 @@ class Lease:
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch, self.kept_until = state.ended, state.released_epoch, state.kept_until
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
+        self.lapsed_at, self.regained_at = state.lapsed_at, state.regained_at
         self._calculated_for = None
 
     # ---------------------------------------------------------------- events
@@ -475,6 +482,8 @@ class Lease:
         resumes = self.suspension is not None
         if resumes and not self._may_resume(until, now):
             return ()
+        if now >= self.lease_until:
+            self.regained_at = now
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
         return (self._publish(), ThawGroups(until)) if resumes else (self._publish(),)
 

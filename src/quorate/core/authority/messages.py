@@ -215,6 +215,8 @@ class SentinelReport:
     """The reachable nodes that run their groups without a lease."""
     pair_signals: tuple[tuple[int, str], ...] = ()
     """Each reachable node that has a `Heartbeat.pair_signal`, with that signal."""
+    regained_at: float = 0.0
+    """When this node last got a lease while it had none."""
 
     @property
     def runs_without_lease(self) -> bool:

@@ -36,6 +36,7 @@ class SuspicionDelay:
         self._missed: dict[int, str] = {}
         """Boot id of each node that has been unreachable since this node's lease expired."""
         self._paused = False
+        self._is_first_report = True
         self._until: dict[Peer, float] = {}
         """End of each peer's grace period. The entry stays until the peer recovers, so it gets only one."""
         self._suspended_since: dict[Peer, float] = {}
@@ -100,21 +101,24 @@ class SuspicionDelay:
         # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.
         surplus_s = max(0.0, context.timings.lease_s - context.timings.profile_lease_s)
         lease_until, lapsed_at = report.lease_until - surplus_s, report.lapsed_at
+        is_first_report, self._is_first_report = self._is_first_report, False
         if surplus_s:
-            lapsed_at = lease_until if 0.0 < lease_until <= report.now else self._lapsed_at
+            earlier = lapsed_at - surplus_s if is_first_report and lapsed_at else self._lapsed_at
+            lapsed_at = lease_until if 0.0 < lease_until <= report.now else earlier
         if lapsed_at != self._lapsed_at:
             self._lapsed_at, self._back_at, self._missed, self._paused = lapsed_at, None, {}, False
         if not self._lapsed_at or self._paused:
             return
         newest = _latest_state_per_node(report.heard)
         if self._back_at is None:
-            self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent}
+            # A new daemon does not know which links have returned before it started.
+            self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent or is_first_report}
             join_request = context.view.joins.get(context.node)
             if now >= lease_until and (join_request is None or join_request.record.incarnation != context.incarnation):
                 return
-            self._back_at = now
+            self._back_at = report.regained_at if is_first_report and report.regained_at > lapsed_at else now
         # The store can respond a moment before the first heartbeat arrives.
-        if now - self._back_at > context.timings.suspicion_s:
+        if now - self._back_at > context.timings.suspicion_s and not is_first_report:
             return
         if any(not one.silent and self._missed.get(one.peer.node) == one.boot_id for one in newest):
             self._paused = True
