@@ -13,11 +13,14 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
+from quorate.control.nodes.pause_drain_stop import drain_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
+from quorate.model.cluster.nodes import ClusterIntent
 from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import ClusterMaintenanceRequest, MoveRequest
+from quorate.schema.nodes import DrainRequest
 
 
 @pytest.fixture
@@ -71,6 +74,25 @@ async def test_maintenance_requires_a_reason_and_prevents_online_and_move_until_
     await run(world, maintain(kind, name, on=False))
     assert not (await run(world, maintain(kind, name, on=False))).changed
     assert (await run(world, move(to="node2"))).changed
+
+
+@pytest.mark.parametrize(("kind", "name", "code"), [("group", "web", "in_"), ("cluster", "", "cluster_in_")])
+async def test_drain_is_refused_if_no_other_node_would_start_the_group(
+    world: NodeInMemory, kind: str, name: str, code: str
+) -> None:
+    for group in ("db", "web"):
+        await run(world, lambda v, o: groups.start_group(v, group, o))  # noqa: B023
+    await run(world, maintain(kind, name), reason="work")
+    assert await refused(world, lambda v, o: drain_node(v, "node1", DrainRequest(), o)) == {f"{code}maintenance"}
+    await run(world, lambda v, o: drain_node(v, "node2", DrainRequest(), o))
+
+
+async def test_failed_keep_running_does_not_take_back_a_later_maintenance(world: NodeInMemory) -> None:
+    await run(world, maintain("cluster", ""), reason="first")
+    revision = world.view.position.revision
+    await run(world, maintain("cluster", ""), reason="second")
+    undone = await run(world, lambda v, o: maintenance.restore_cluster_maintenance(v, ClusterIntent(), revision, o))
+    assert not undone.changed
 
 
 async def test_maintenance_of_an_unknown_group_or_node_is_refused(world: NodeInMemory) -> None:

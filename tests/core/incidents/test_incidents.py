@@ -310,6 +310,16 @@ def test_incident_names_the_group_of_a_resource_whose_name_another_group_has_too
     assert "resource g/r" in seen.one().timeline[0].what
 
 
+def test_incident_includes_the_failover_after_hours_of_waiting_for_fencing() -> None:
+    seen, fenced_s = Watched(), 4 * MAX_INCIDENT_DURATION_S
+    seen.suspected(2, 10.5)
+    seen.down(2, fenced_s, "confirmed")
+    seen.decided("g", fenced_s)
+    seen.said("g", fenced_s + 10.0)
+    assert "group g is online on node n1" in seen.one().summary
+    assert seen.one().duration_ms == 1000 * fenced_s
+
+
 def test_successful_restart_is_not_part_of_a_later_incident() -> None:
     seen = Watched()
     seen.said("g", 1.0, states="failed")

@@ -144,14 +144,16 @@ async def set_cluster_maintenance(call: ApiCall[ClusterMaintenanceRequest]) -> C
     done = await call.run_change(lambda view, at: maintenance.set_cluster_maintenance(view, call.body, at))
     if not (call.body.on and call.body.keep_running) or not done.changed:
         return done
-    timeout_s = 3 * context.timings.profile_lease_s
+    timeout_s, revision = 3 * context.timings.profile_lease_s, context.view.position.revision
     await wait.wait_for(
         context, lambda view: "pending" if maintenance.nodes_not_kept_running(view) else "done", timeout_s
     )
     if not (late := maintenance.nodes_not_kept_running(context.view)):
         return replace(done, outcome="done")
     undo = executor.new_change_context(context, call.author, "")
-    await executor.execute(context, lambda view, at: maintenance.restore_cluster_maintenance(view, previous, at), undo)
+    await executor.execute(
+        context, lambda view, at: maintenance.restore_cluster_maintenance(view, previous, revision, at), undo
+    )
     return replace(done, outcome="failed", problems=(error("keep_running_not_applied", nodes=join_names(late)),))
 
 

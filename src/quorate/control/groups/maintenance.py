@@ -6,6 +6,7 @@ resource, see `control.groups.resource_maintenance`.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import datetime
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
@@ -13,7 +14,11 @@ from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
 from quorate.control.local_time import format_local_time
 from quorate.control.rules.keep_running import level_problems
-from quorate.core.failover.maintenance import find_maintenance, is_keep_running_maintenance
+from quorate.core.failover.maintenance import (
+    find_maintenance,
+    is_keep_running_maintenance,
+    maintenance_that_blocks_drain,
+)
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -95,12 +100,14 @@ def nodes_not_kept_running(view: ClusterView) -> list[str]:
 
 
 def restore_cluster_maintenance(
-    view: ClusterView, previous: ClusterIntent, change_context: ChangeContext
+    view: ClusterView, previous: ClusterIntent, revision: int, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Take a maintenance back that not all nodes have applied."""
-    intent = replace(previous, rebuild_hold=view.rebuild_hold)
-    guard, cluster = unchanged_guard(keys.INTENT_CLUSTER, view.cluster_intent), view.cluster_spec
-    change = Transaction((guard,), (put(keys.INTENT_CLUSTER, intent),), ChangeResult(id=cluster.id, name=cluster.name))
+    """Take a maintenance back that not all nodes have applied, unless somebody has changed it after `revision`."""
+    known, done = view.cluster_intent, ChangeResult(id=view.cluster_spec.id, name=view.cluster_spec.name)
+    if known is None or known.revision > revision:
+        return no_change(replace(done, changed=False))
+    intent = replace(known.record, maintenance=previous.maintenance, keep_running=previous.keep_running)
+    change = Transaction((unchanged_guard(keys.INTENT_CLUSTER, known),), (put(keys.INTENT_CLUSTER, intent),), done)
     return with_audit(change, change_context, "end-maintenance", "cluster", "--keep-running has failed")
 
 
@@ -148,7 +155,17 @@ def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> l
     The group itself, its owner or the cluster can be in maintenance.
     """
     assignment = view.assignments.get(spec.id)
-    owner = assignment.record.owner if assignment else 0
+    return _problems_on(view, spec, assignment.record.owner if assignment else 0, wall_s)
+
+
+def drain_problems(view: ClusterView, groups: Iterable[str], wall_s: float) -> list[Problem]:
+    """Return a problem for each maintenance in which a drain cannot move one of these groups."""
+    held = (one for one in groups if one in view.stored_groups and maintenance_that_blocks_drain(view, one, wall_s))
+    found = [problem for one in held for problem in _problems_on(view, view.groups[one].record, 0, wall_s)]
+    return list({problem.what: problem for problem in found}.values())
+
+
+def _problems_on(view: ClusterView, spec: GroupSpec, owner: int, wall_s: float) -> list[Problem]:
     covered = find_maintenance(view, spec.id, owner, wall_s)
     if covered is None:
         return []

@@ -11,6 +11,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import is_in_desired_state
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.execution.wait import groups_owned_by
+from quorate.control.groups.maintenance import drain_problems
 from quorate.control.groups.readiness import unready_drain_targets, unready_target_errors
 from quorate.control.groups.writes import change_node_intent
 from quorate.control.planner import rename_object
@@ -88,6 +89,10 @@ def drain_node(
             problems.append(error("target_is_drained", where="target", node=node.name))
         elif obstacle is not None:
             problems.append(error("target_cannot_own", where="target", why=format_reason(view, obstacle)))
+    if node is not None:
+        problems += build_capped_problems(
+            drain_problems(view, groups_owned_by(view, node.node), change_context.at_s), lambda one: one
+        )
     if node is None or problems:
         raise Refused(problems)
     intent = view.node_intent(node.node)

@@ -35,7 +35,7 @@ from quorate.core.failover.failover_limits import (
 )
 from quorate.core.failover.initial_data import move_to_initial_data
 from quorate.core.failover.lost_owner import decide_after_owner_loss
-from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
+from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason, maintenance_that_blocks_drain
 from quorate.core.failover.moves import (
     cancel_move,
     decide_move,
@@ -256,6 +256,11 @@ def _decide_requested_leave(
     locked = _resource_lock(view, group, view.group_status(current))
     if locked is not None and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, locked))
+    held = maintenance_that_blocks_drain(view, group.id, decision_time.wall_s)
+    if held is not None and not node_intent.stopping and node_intent.eviction is None:
+        return DecisionResult(
+            waits=(why, held), next_check_s=maintenance_end_s(view, group.id, 0, decision_time.wall_s)
+        )
     if not group.is_core and placement_state.drain_limit_reached(current.owner):
         return DecisionResult(waits=(why, Reason(code="drain_limit", node=current.owner)))
     to = node_intent.drain_target

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.maintenance import Maintenance
-from quorate.model.resources.workload import Reason
+from quorate.model.resources.workload import Reason, should_group_be_online
 
 
 def find_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -> tuple[str, Maintenance] | None:
@@ -28,6 +28,11 @@ def maintenance_reason(view: ClusterView, group: str, owner: int, wall_s: float)
         return None
     kind, maintenance = covered
     return Reason(code="in_maintenance", node=owner if kind == "node" else 0, subject=kind, detail=maintenance.author)
+
+
+def maintenance_that_blocks_drain(view: ClusterView, group: str, wall_s: float) -> Reason | None:
+    """Return the maintenance of the group or the cluster in which no other node would start the group, or None."""
+    return maintenance_reason(view, group, 0, wall_s) if should_group_be_online(view.intent(group)) else None
 
 
 def maintenance_end_s(view: ClusterView, group: str, owner: int, wall_s: float) -> float | None:

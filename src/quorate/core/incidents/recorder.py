@@ -366,7 +366,8 @@ class IncidentRecorder:
                 known.timeline.add_group_step(view, code, affected_group, len(known.affected_groups), now_s)
             if affected_group.done:
                 known.unsettled_groups.discard(group)
-        overdue = now_s >= known.began_s + MAX_INCIDENT_DURATION_S
+        # A node that keeps running may have waited for fencing for hours, before its groups could move.
+        overdue = now_s >= max(known.began_s, known.settled_s) + MAX_INCIDENT_DURATION_S
         awaits_nodes = now_s < known.waits_until_s and known.awaits_report(view)
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return

@@ -198,8 +198,7 @@ REASONS: Final[Messages] = {
     ),
     "in_maintenance": Message(
         "{detail:USER} has set the {subject:OBJECT} to maintenance: the cluster does not move or start groups",
-        cause="OBJECT is the group, the node that owns it, or the cluster. Requests of administrators are still "
-        "executed.",
+        cause="OBJECT is the group, the node that owns it, or the cluster.",
     ),
     "in_site": Message(
         "{node} is in the preferred site ({subject:SITE})",

@@ -94,9 +94,7 @@ def long_outage(world: FencedWorld) -> None:
     if chance.random() < 0.5:
         stall_s = chance.uniform(0.02, REPLACEMENT_FRACTION * lease_s)
         re_exec = partial(world.fault, "replace_programs", chance.choice(order), for_s=stall_s)
-        # A daemon that starts while the links return does not wait for the last one: a known limit of decision 0470.
-        latest_s = max(0.0, for_s - apart_s - 1.5) if apart_s else for_s
-        world.at(world.now + chance.uniform(0.0, latest_s), re_exec)
+        world.at(world.now + chance.uniform(0.0, for_s), re_exec)
     if for_s > 5.0 and chance.random() < 0.3:
         world.at(world.now + for_s / 4, partial(world.fault, "kill_service", *order))
     began = world.now
@@ -149,8 +147,7 @@ def dead_device(world: FencedWorld) -> None:
         world.expect("the suspicion", lambda: node in world.records().authority.awaiting_fencing(), 10.0)
         world.sleep(1.0)
         if meanwhile == "drain":
-            if way_out != "confirm in maintenance":  # in any maintenance, a drained group does not start again
-                _drain(world, others)
+            _drain(world, others)
         elif suspicion := world.records().authority.members[node].record.suspicion:
             _lose(world, suspicion.author)
     world.timeline.skipped_s += chance.choice((0, 1, 12)) * 3600.0  # only the wall clocks jump
