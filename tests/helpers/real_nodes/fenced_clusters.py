@@ -15,6 +15,7 @@ from real_nodes.process_watch import ProcessWatch
 from real_nodes.under_watch import Cluster, until
 
 from quorate.lab import outages
+from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.lab.shared_disks import SharedDisks, disk_path
@@ -68,11 +69,15 @@ class FencedCluster(Cluster):
     def until_code(self, node: int, code: str) -> None:
         until(f"the status of node {node} has {code}", lambda: code in self.codes(node), TIMEOUT_S)
 
-    def until_alone(self, node: int) -> None:
-        def is_alone() -> bool:
+    def is_alone(self, node: int) -> bool:
+        """Return True if a node runs, and has the only vote. Its peer can power it off at any moment."""
+        try:
             return shown(self.lab, "quorum", "show", on=node).get("needed") == 1
+        except LabError:
+            return False
 
-        until(f"node {node} has the only vote", is_alone, TIMEOUT_S)
+    def until_alone(self, node: int) -> None:
+        until(f"node {node} has the only vote", partial(self.is_alone, node), TIMEOUT_S)
 
     def codes(self, node: int) -> set[str]:
         """Return the codes of the problems in a node's status."""
@@ -165,17 +170,16 @@ def run_random_faults(pair: FencedCluster, count: int, seed: int) -> Counter[str
     replicas, watch = FaultInjector(scenario, "db", chance), ProcessWatch(pair.lab)
 
     def outcome() -> str:
-        running = [n for n in (1, 2) if pair.devices.is_on(n) and not pair.lab.backend.is_frozen(pair.lab.machine(n))]
         if not any(map(pair.devices.is_on, (1, 2))):
             return "both off"
-        return "alone" if any(shown(pair.lab, "quorum", "show", on=n).get("needed") == 1 for n in running) else ""
+        return "alone" if any(map(pair.is_alone, (1, 2))) else ""
 
     replicas.wait_for_replicas()
     with WriteLoad(pair.lab, COMMANDS, TEST_VIRTUAL_IP) as clients, watch.running():
         assert clients.can_write()
         for number in range(count):
             name, node = chance.choice(sorted(FAULTS)), chance.choice((1, 2))
-            print(f"fault {number + 1} of {count}: {name}, node {node}", flush=True)
+            print(f"fault {number + 1} of {count}: {name}, node {node}; so far: {dict(+counts)}", flush=True)
             FAULTS[name](pair, node)
             if name in LOSSES:
                 until("one node continues alone, or both are off", lambda: bool(outcome()), TIMEOUT_S)
