@@ -70,6 +70,9 @@ def test_outage_of_all_networks_restarts_only_the_group_that_forbids_a_suspensio
         (sentence,) = (text for own, text in incidents(cluster).items() if own not in known)
         assert sentence.startswith("all networks were down for ")
         assert "2 groups were suspended and resumed; group strict is online on node2" in sentence
+        timeline = listed(cluster, "node1", "timeline", "incident", "show")
+        causes = {one["node"]: one["what"] for one in timeline if one["what"].startswith("loses its lease, because")}
+        assert "because no heartbeat of node" in causes[PREFERRED_NODE]
         assert {node: cluster.lease(node).incarnation_hash for node in NODES} == incarnations
         for resource in listed(cluster, "node1", "resources", "resource", "list"):
             if resource["group"] in {"echo", "strict"}:

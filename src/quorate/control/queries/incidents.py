@@ -5,14 +5,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from typing import Final
+
 from quorate.control.execution.lookup import find_group, find_incident, find_or_refuse
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
+from quorate.core.incidents.lease_history import describe_lease_expiry
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.monitoring.incident import Incident, incident_sort_key
+from quorate.model.messages.events import TIMELINE_ENTRIES
+from quorate.model.messages.message import fill_template
+from quorate.model.monitoring.incident import Incident, IncidentEntry, incident_sort_key
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.schema.incidents import IncidentGroupView, IncidentList, IncidentSummary, IncidentView
+
+MAX_CLOCK_DIFFERENCE_MS: Final = 2000
+"""A node dates its lease expiries with its own clock, and the coordinator dates the incidents."""
 
 
 def list_incidents(context: ReadContext, page: PageRequest, group: str) -> IncidentList:
@@ -85,10 +94,26 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
             for one in found.groups
         ),
         more_groups=found.more_groups,
-        timeline=found.timeline,
+        timeline=tuple(sorted((*found.timeline, *_lease_expiries(view, found)), key=lambda entry: entry.at_ms)),
         recorded_by=node_name(view, found.recorded_by),
         notes=found.notes,
     )
+
+
+def _lease_expiries(view: ClusterView, incident: Incident) -> Iterator[IncidentEntry]:
+    """Yield why each node lost its lease. A node that was declared down reports that after the incident has ended."""
+    for node in incident.nodes if incident.cause != "resource_failed" else ():
+        known = view.lapses.get(node)
+        expiries = known.record.expiries if known is not None else ()
+        expiry = min(expiries, key=lambda one: abs(one.at_s - incident.began_s), default=None)
+        if expiry is None:
+            continue
+        at_ms = round(1000 * (expiry.at_s - incident.began_s))
+        if -MAX_CLOCK_DIFFERENCE_MS <= at_ms <= incident.duration_ms + MAX_CLOCK_DIFFERENCE_MS:
+            what = fill_template(
+                TIMELINE_ENTRIES["loses_lease"].text, {"why": describe_lease_expiry(view, node, expiry)}
+            )
+            yield IncidentEntry(at_ms=max(0, at_ms), node=node_name(view, node), what=what)
 
 
 def _incidents_newest_first(view: ClusterView) -> list[Incident]:

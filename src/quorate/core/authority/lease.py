@@ -141,7 +141,7 @@ class Lease:
         self.lapsed_at = 0.0
         """When a lease last expired."""
         self.regained_at = 0.0
-        """When this node last got a lease while it had none."""
+        """When this node last got a lease after an expiry."""
         self.ended = ""
         """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
         nodes take over its groups without waiting (design §4, rule 10)."""
@@ -482,7 +482,7 @@ class Lease:
         resumes = self.suspension is not None
         if resumes and not self._may_resume(until, now):
             return ()
-        if now >= self.lease_until:
+        if self.lapsed_at > 0.0 and self.lease_until <= now:
             self.regained_at = now
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
         return (self._publish(), ThawGroups(until)) if resumes else (self._publish(),)

@@ -216,7 +216,7 @@ class SentinelReport:
     pair_signals: tuple[tuple[int, str], ...] = ()
     """Each reachable node that has a `Heartbeat.pair_signal`, with that signal."""
     regained_at: float = 0.0
-    """When this node last got a lease while it had none."""
+    """When this node last got a lease after an expiry; 0.0 if that has never happened."""
 
     @property
     def runs_without_lease(self) -> bool:

@@ -14,8 +14,10 @@ from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
 from quorate.model.cluster.lease_expiry import (
+    MAX_RECORDED_LEASE_EXPIRIES,
     MAX_RECORDED_NODE_PAUSES,
     NODE_PAUSE_RETENTION_S,
+    LeaseExpiry,
     LeaseExpiryStatus,
     LeaseGapReport,
     NodePause,
@@ -55,12 +57,18 @@ class LeaseExpiryTracker:
         self._last: _Lapse | None = None
         self._pauses: list[NodePause] = []
         self._stalled_at: float | None = None
+        self._expiries: list[LeaseExpiry] = []
+        self._lease_until = 0.0
+
+    def add_expiry(self, expiry: LeaseExpiry) -> None:
+        """Include what was late before an expiry in the next record."""
+        self._expiries = [*self._expiries, expiry][-MAX_RECORDED_LEASE_EXPIRIES:]
 
     def handle_report(self, report: SentinelReport, wall_s: float) -> None:
         """Detect a stall, an expired lease or a regained lease in a report of the lease supervisor (sentinel)."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
-        self._stalled_at = report.stalled_at
+        self._stalled_at, self._lease_until = report.stalled_at, report.lease_until
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
@@ -111,12 +119,15 @@ class LeaseExpiryTracker:
             else:
                 resumption = replace(last.resumption, ago_ms=_ms(now - last.resumed_at))
         self._pauses = [one for one in self._pauses if one not in written.pauses]
-        if not self._pauses and resumption == written.resumption:
+        self._expiries = [one for one in self._expiries if one not in written.expiries]
+        has_expiries = bool(self._expiries) and now < self._lease_until  # a renewal must not wait behind this write
+        if not (self._pauses or has_expiries) and resumption == written.resumption:
             return None
         recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - NODE_PAUSE_RETENTION_S)
         pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:MAX_RECORDED_NODE_PAUSES])
         self._pauses = [one for one in self._pauses if one in pauses]
-        return LeaseExpiryStatus(resumption=resumption, pauses=pauses)
+        expiries = (*written.expiries, *self._expiries)[-MAX_RECORDED_LEASE_EXPIRIES:]
+        return LeaseExpiryStatus(resumption=resumption, pauses=pauses, expiries=expiries)
 
     def _resumption(self, last: _Lapse, at_s: float) -> LeaseGapReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)

@@ -11,6 +11,7 @@ from typing import Final, Literal
 from quorate.model.base import Value
 
 MAX_RECORDED_NODE_PAUSES: Final = 20
+MAX_RECORDED_LEASE_EXPIRIES: Final = 10
 NODE_PAUSE_RETENTION_S: Final = 30 * 86_400.0
 
 
@@ -44,8 +45,28 @@ class NodePause(Value, frozen=True, kw_only=True):
     length_ms: int
 
 
+class LeaseExpiry(Value, frozen=True, kw_only=True):
+    """What was late during the last lease before an expiry, as the node itself has measured it."""
+
+    at_s: float
+    """The wall-clock time at which the lease expired."""
+    coordinator: int
+    silent_nodes: tuple[int, ...] = ()
+    """The nodes whose acknowledgements the lease needed, and whose heartbeats were missing."""
+    silent_ms: int = 0
+    """The time from the last heartbeat of these nodes until the expiry."""
+    sentinel_delay_ms: int = 0
+    """How long the sentinel did not run; 0 if it was less than half a lease."""
+    daemon_delay_ms: int = 0
+    """The longest time until the daemon read a report of the sentinel."""
+    store_wait_ms: int = 0
+    """How long the daemon waited for a renewal from the cluster database; 0 if it requested none."""
+
+
 class LeaseExpiryStatus(Value, frozen=True, kw_only=True):
     """A node's status record of its last lease expiry, and of its longest recent stalls and network outages."""
 
     resumption: LeaseGapReport | None = None
     pauses: tuple[NodePause, ...] = ()
+    expiries: tuple[LeaseExpiry, ...] = ()
+    """The newest expiries, the oldest first."""

@@ -223,6 +223,11 @@ TIMELINE_ENTRIES: Final[Messages] = {
     "kills": Message(
         "kills group {group}: {reason}", cause="A node without a lease kills each group that it cannot keep frozen."
     ),
+    "loses_lease": Message(
+        "loses its lease, because {why:CAUSE}",
+        cause="The node has measured this itself, and reports it when it has a lease again. Its log has the samples "
+        "of the last seconds, in the event `lease history`.",
+    ),
     "no_authority": Message(
         "may run no resources any more",
         cause="The incident began when the lease of the node expired. Then the node killed its resources.",

@@ -8,9 +8,10 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
+from quorate.core.authority import purposes
 from quorate.core.authority.forced_epoch import was_quorum_forced_since
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SuspendLimits
-from quorate.core.authority.step_context import RuleLogEntry
+from quorate.core.authority.step_context import ResponseOutcome, RuleLogEntry
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
@@ -212,8 +213,12 @@ class RunLoop:
         self.step_if_needed()
 
     async def _execute_request(self, output: StoreRequest) -> None:
+        renews = isinstance(output.request.purpose, purposes.RenewLease | purposes.ClearSuspicion)
+        renewal = self._decisions.lease_history.begin_renewal(boot_time_s()) if renews else None
         outcome = await execute_request(
             self._context.store, output.request, self._context.timings, output.timeout_factor
         )
+        if renewal is not None and isinstance(outcome, ResponseOutcome):
+            renewal.response_at = boot_time_s()
         self._decisions.on_outcome(output.id, outcome, boot_time_s())
         self.step()

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from quorate.core.authority.messages import SentinelReport
+from quorate.core.incidents.lease_history import describe_lease_expiry
 from quorate.core.network.paths import has_path_recovered
 from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
@@ -21,6 +22,7 @@ from quorate.node.daemon.shutdown import GracefulShutdown
 from quorate.node.daemon.upgrade import UpgradeTask
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.log import log
+from quorate.runtime.clock import boot_time_s
 from quorate.wire import sentinel_channel as channel
 
 
@@ -120,6 +122,8 @@ class SentinelDispatcher(LocalValue):
         context.report = report
         view = context.view
         before = replace(view.observed, silent_nodes=frozenset())  # no event is about these
+        with context.supervisor.catch_errors("lease history"):
+            self._note_lease_expiry(report)
         self.decisions.on_report(report)
         if before != replace(view.observed, silent_nodes=frozenset()):
             with context.supervisor.catch_errors("events"):
@@ -129,3 +133,11 @@ class SentinelDispatcher(LocalValue):
             context.measurements.lease_left_s.observe(max(0.0, report.lease_until - report.now), report.now)
         if context.cache_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:
             self.run_loop.lease_is_safe.set()
+
+    def _note_lease_expiry(self, report: SentinelReport) -> None:
+        history, now = self.decisions.lease_history, boot_time_s()
+        if (expiry := history.add_report(report, now, self.context.wall_time_s())) is not None:
+            self.decisions.own_lapses.add_expiry(expiry)
+            cause = describe_lease_expiry(self.context.view, self.context.node, expiry)
+            log.warning("lease", detail=f"the lease of this node has expired, because {cause}")
+            log.info("lease history", **history.samples(now))

@@ -28,6 +28,7 @@ MAX_PASSED_SOCKETS: Final = 250
 The peers of any further sockets reconnect and report everything again."""
 STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
+_LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "regained_at")
 
 ConfigMessage = channel.SetPeerAddresses | channel.SetHeartbeatTimings | SuspendLimits
 """The messages that the daemon sends only when their content changes."""
@@ -109,7 +110,7 @@ def _encoded(state: HandOverState, key: bytes) -> dict[str, object]:
         "format": STATE_FORMAT_VERSION,
         "order": channel.encode(lease.order).decode(),
         "lease_until": lease.lease_until,
-        "kept_until": lease.kept_until,
+        **{name: getattr(lease, name) for name in _LEASE_TIMES_AFTER_1_X},
         "ending_s": lease.ending_s,
         "ended": lease.ended,
         "released_epoch": lease.released_epoch,
@@ -177,7 +178,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> HeartbeatLoopState:
         lease=LeaseState(
             order=order,
             lease_until=float(raw["lease_until"]),
-            kept_until=float(raw.get("kept_until", 0.0)),
+            **{name: float(raw.get(name, 0.0)) for name in _LEASE_TIMES_AFTER_1_X},
             ending_s=float(raw["ending_s"]),
             ended=str(raw["ended"]),
             released_epoch=int(raw["released_epoch"]),

@@ -27,6 +27,7 @@ from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupController
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.incidents.lease_expiry import LeaseExpiryTracker
+from quorate.core.incidents.lease_history import LeaseHistory
 from quorate.core.membership.admission_rules import nodes_barred_from_joining
 from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.keep_running import should_keep_running
@@ -100,7 +101,9 @@ class DaemonStateMachine:
         self._resets = WatchdogTimers()
         self._group_owner = LocalGroupManager(node, self.view, self.dirty, wall_s)
         self._replicas = self._group_owner.replicas
-        self._own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
+        self.own_lapses = LeaseExpiryTracker(node, self.view, received_packets)
+        self.lease_history = LeaseHistory(node, self.view)
+        """The caller fills it, because only the caller knows when a report arrives, or when a request is sent."""
         self._own_limits = SuspendLimitTracker(node, self.view)
         self.sentinel_report: SentinelReport | None = None
         self.paths: tuple[PathState, ...] = ()
@@ -137,7 +140,7 @@ class DaemonStateMachine:
         self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
-        self._own_lapses.handle_report(report, self._wall_s())
+        self.own_lapses.handle_report(report, self._wall_s())
         self.view.observed = with_node_liveness(self.view, self.node, report)
         self.sentinel_report = report
         if self._settled is not None and report.stable_fields() != self._settled:
@@ -362,7 +365,7 @@ class DaemonStateMachine:
         if self._coordinator.next_check_s is not None:
             deadlines.append(now + max(0.0, self._coordinator.next_check_s - self._wall_s()))
         deadlines += [due for due in (step.deadline, self._next_reset_at) if due is not None]
-        deadlines += [due for due in (self._own_lapses.due_at, self._paths_due_at) if due is not None and due > now]
+        deadlines += [due for due in (self.own_lapses.due_at, self._paths_due_at) if due is not None and due > now]
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
@@ -454,7 +457,7 @@ class DaemonStateMachine:
                 self.view, self.node, replace(self.membership.software, lacks_resource_host=lacks_host)
             ),
             build_watchdog_status_write(self.view, self.node, incarnation, armed_s),
-            build_lease_expiry_write(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
+            build_lease_expiry_write(self.view, self.node, self.own_lapses.status(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:
