@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import os
 import shutil
 from pathlib import Path
 
 import pytest
+import time_machine
 from promises import check_nothing_lost
 from real_nodes.forcing import TIMEOUT_S, force_as_told, start, until_status_says, until_voting
 from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
@@ -15,11 +17,13 @@ from real_nodes.under_watch import Cluster, until
 
 from quorate.adapters.etcd.data_file import data_file_path, read_applied_index
 from quorate.adapters.etcd.wal import read_wal_end
+from quorate.adapters.pki import NODE_CERT_VALIDITY_DAYS
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
 from quorate.node.etcd.member import archived_etcd_data_dirs
 from quorate.node.etcd.rollback_guard import MemberBlockReason, load_log_positions, member_block_marker_path
+from quorate.node.keys.local_certificate import renew_certificate
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
 
@@ -80,6 +84,17 @@ def test_resync_that_is_interrupted_by_a_power_loss_of_both_nodes_begins_again()
         assert not data.exists()
         start(lab, 1, 2)
         check_all_have(lab, "kept", 1, 2)
+
+
+def test_node_returns_although_its_certificate_has_expired_while_it_was_off() -> None:
+    with on_loopback("d-expired", 3) as lab:
+        Scenario(lab, lambda _: None).bring_up()
+        lab.power_off(3)
+        quorate_output(lab, 1, "group", "create", "kept")
+        with time_machine.travel(dt.datetime.now(dt.UTC) - dt.timedelta(days=NODE_CERT_VALIDITY_DAYS + 100)):
+            assert renew_certificate(file_paths(lab, 3), always=True)
+        start(lab, 3)
+        check_all_have(lab, "kept", 1, 2, 3)
 
 
 @pytest.mark.parametrize("nodes", [(1,), (1, 2)], ids=["only-voter", "pair"])

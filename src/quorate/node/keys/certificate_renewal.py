@@ -63,14 +63,14 @@ class CertificateRenewalTask:
         """Check the certificate every `CHECK_INTERVAL_S` until the task is cancelled."""
         used = self._mtime_ns()
         while True:
-            await asyncio.sleep(CHECK_INTERVAL_S)
-            await self.check()
+            await self.check()  # first, because a certificate can expire while its node is off
             if (written := self._mtime_ns()) != used:
                 used = written
                 try:
                     self._on_renewed()
                 except OSError as problem:  # the new file is unusable: the current certificate stays in use
                     log.info("certificate", detail=f"certificate {self._certificate} cannot be used: {problem}")
+            await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
         """Renew the certificate if it expires soon or is not valid for an address of the node."""

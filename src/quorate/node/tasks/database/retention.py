@@ -1,4 +1,4 @@
-"""Delete old audit records and used or expired tokens from etcd, once an hour (decision 0073).
+"""Delete old audit records and used or expired tokens from etcd (decision 0073).
 
 `core.housekeeping.history_retention` decides what to delete, and only the coordinator (the elected leader node)
 deletes. Each transaction also records how far the audit history has been pruned.
@@ -21,6 +21,9 @@ from quorate.ports.store import StoreError
 
 START_DELAY_S: Final = 120.0
 CHECK_INTERVAL_S: Final = 3600.0
+BUSY_CHECK_INTERVAL_S: Final = 60.0
+BUSY_REVISIONS: Final = 1000
+"""After so many writes, the next check does not wait for the hour. A script can fill the history in minutes."""
 STORE_READ_TIMEOUT_S: Final = 15.0
 DELETE_BATCH_SIZE: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
@@ -35,7 +38,7 @@ class RetentionTask:
         self._store = context.store
 
     async def run(self) -> None:
-        """Delete old history and used tokens once an hour."""
+        """Delete old history and used tokens once an hour, and up to once a minute while many changes are made."""
         await asyncio.sleep(START_DELAY_S)
         while True:
             await self._context.defer_to_leases()
@@ -43,7 +46,11 @@ class RetentionTask:
                 await self.check()
             except StoreError as problem:
                 log.retry("history", detail=f"old history is not deleted yet: {problem}")
-            await asyncio.sleep(CHECK_INTERVAL_S)
+            busy_at = self._view.position.revision + BUSY_REVISIONS
+            for _ in range(round(CHECK_INTERVAL_S / BUSY_CHECK_INTERVAL_S)):
+                await asyncio.sleep(BUSY_CHECK_INTERVAL_S)
+                if self._view.position.revision >= busy_at:
+                    break
 
     async def check(self) -> None:
         """Delete the history and tokens that exceed their age or count limit. May raise StoreError."""
