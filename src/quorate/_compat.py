@@ -1,6 +1,6 @@
-"""The pidfd and memfd calls, also for a Python that lacks them because it was built against an old libc.
+"""System calls that Python lacks, some only if it was built against an old libc.
 
-The Python of the package is one. Lint refuses the names of `os` and `signal` everywhere else.
+The Python of the package was. Lint refuses the names of `os` and `signal` everywhere else.
 """
 
 import os
@@ -11,6 +11,7 @@ from typing import Final
 _PIDFD_SEND_SIGNAL, _PIDFD_OPEN = 424, 434
 """Syscall numbers, which are the same on all architectures."""
 _MFD_CLOEXEC: Final = 1
+_FALLOC_FL_COLLAPSE_RANGE: Final = 8
 P_PIDFD: Final = 3
 
 
@@ -31,3 +32,8 @@ pidfd_send_signal: Callable[[int, int], object] = vars(signal).get(
 memfd_create: Callable[[str], int] = vars(os).get(
     "memfd_create", lambda name: _call("memfd_create", os.fsencode(name), _MFD_CLOEXEC)
 )
+
+
+def collapse_range(descriptor: int, offset: int, length: int) -> None:
+    """Remove whole blocks from a file, atomically. No Python has this call. May raise OSError."""
+    _call("fallocate", descriptor, _FALLOC_FL_COLLAPSE_RANGE, offset, length)

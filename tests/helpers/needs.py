@@ -14,6 +14,7 @@ from __future__ import annotations
 import functools
 import os
 import shutil
+import tempfile
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final
@@ -21,6 +22,7 @@ from typing import Final
 import msgspec
 import pytest
 
+from quorate import _compat
 from quorate.lab.privileges import can_use_pid_namespaces, namespaces_unavailable_reason
 
 ROOT: Final = Path(__file__).parents[2]
@@ -29,10 +31,22 @@ QUICK: Final = "not (root or etcd or needs or slow or soak)"
 MAX_WORKERS: Final = 8
 """Each worker needs seconds to collect the tests, and about 500 MiB."""
 
+
+def _can_collapse_range() -> bool:
+    with tempfile.TemporaryFile() as file:
+        file.truncate(2 * (block_bytes := os.fstatvfs(file.fileno()).f_bsize))
+        try:
+            _compat.collapse_range(file.fileno(), 0, block_bytes)
+        except OSError:
+            return False
+    return True
+
+
 ABILITIES: Final[Mapping[str, Callable[[], str]]] = {
     "root": lambda: (
         namespaces_unavailable_reason() and f"needs root with all capabilities, but {namespaces_unavailable_reason()}"
     ),
+    "collapse-range": lambda: "" if _can_collapse_range() else "needs a temporary directory on ext4 or XFS",
     "pid-namespaces": lambda: "" if can_use_pid_namespaces() else "needs PID namespaces, which this machine forbids",
 }
 """What nobody can install. Each function returns the reason for a skip, or an empty text."""

@@ -1,6 +1,7 @@
-"""Rotate a log file that other processes keep open, like logrotate's `copytruncate`.
+"""Rotate a log file that other processes keep open, without losing what they append meanwhile.
 
-The log is copied to `<name>.log.1` and then truncated. Lines written in between are lost.
+The log is copied to `<name>.log.1`. Then the kernel removes the copied blocks from its start (`man 2 fallocate`). Only
+ext4 and XFS can do that. Elsewhere the log is truncated, as with logrotate's `copytruncate`.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 import os
 from pathlib import Path
 from typing import Final
+
+from quorate import _compat
 
 MAX_LOG_BYTES: Final = 16 << 20
 """Size above which a log is rotated. Of a much larger log, only a tail of twice this size is kept."""
@@ -35,5 +38,16 @@ def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
             room = 3 * max_bytes
             while room > 0 and (piece := log.read(min(room, _PIECE_BYTES))):
                 room -= kept.write(piece)
-        log.truncate(0)
+        _remove_start(log.fileno(), log.tell())
     new.replace(rotated_log_path(path))
+
+
+def _remove_start(log: int, length: int) -> None:
+    """Remove `length` bytes from the start of a file. The rest of the last block becomes an empty line."""
+    blocks, rest = divmod(length - 1, block_bytes := os.fstatvfs(log).f_bsize)  # the kernel keeps at least one byte
+    try:
+        _compat.collapse_range(log, 0, blocks * block_bytes)
+    except OSError:
+        os.ftruncate(log, 0)
+    else:
+        os.pwrite(log, b" " * rest + b"\n", 0)

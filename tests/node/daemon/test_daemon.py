@@ -51,7 +51,7 @@ async def test_daemon_empties_every_log_of_the_node_that_is_too_long(
     async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as tasks:
         service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
         service._background.start()
-        while any(path.stat().st_size for path in logs):  # noqa: ASYNC110 - a file reports no changes
+        while any(path.stat().st_size > MAX_LOG_BYTES for path in logs):  # noqa: ASYNC110 - files report no changes
             await asyncio.sleep(0.01)
         service._run_loop.cancel()
     await service.context.etcd_client.aclose()

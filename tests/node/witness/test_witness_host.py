@@ -183,7 +183,7 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
     directory.log.touch()
     os.truncate(directory.log, MAX_LOG_BYTES + 1)
     async with connections(directory, 0), asyncio.timeout(TIMEOUT_S):
-        while directory.log.stat().st_size:  # noqa: ASYNC110 - a file reports no changes
+        while directory.log.stat().st_size > MAX_LOG_BYTES:  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
 
 
