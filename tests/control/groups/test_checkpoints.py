@@ -73,6 +73,15 @@ def codes(caught: pytest.ExceptionInfo[Refused]) -> set[str]:
     return {problem.code for problem in caught.value.problems}
 
 
+async def test_removal_of_a_checkpoint_also_deletes_a_save_that_has_just_begun(world: NodeInMemory) -> None:
+    await add(world)
+    planned = checkpoints.remove_checkpoint(world.view, "site", "/srv/site/state", new_change_context(world, "a", ""))
+    await save(world)
+    assert not (await world.store.commit(planned.guards, planned.writes)).succeeded
+    await remove(world)
+    assert await kept(world) == []
+
+
 @pytest.mark.conformance("CK-04")
 async def test_checkpoint_cannot_be_added_twice_nor_removed_if_it_does_not_exist(
     world: NodeInMemory,

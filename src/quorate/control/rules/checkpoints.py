@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product
 from typing import Final
 
 from quorate.control.execution.change import delete
@@ -11,7 +12,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.problems import Problem, error, quote_name, warning
-from quorate.model.records import Write
+from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.workload import ResourceSpec
 
 MAX_CHECKPOINTS_PER_RESOURCE: Final = 20
@@ -44,19 +45,17 @@ Another machine's version of such a file could lock users out, or prevent bootin
 _QUORATE_PATHS: Final = ("/etc/quorate", "/var/lib/quorate", "/run/quorate", "/var/log/quorate")
 
 
-def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]) -> tuple[Write, ...]:
-    """Return the etcd writes that delete all saved content of these checkpoints."""
-    writes: list[Write] = []
-    for known in checkpoints:
-        if (resource, known.id) not in view.checkpoints:
-            continue
-        writes.append(delete(keys.checkpoint_key(resource, known.id)))
-        writes += [
-            delete(keys.checkpoint_chunk_key(resource, known.id, slot, number))
-            for slot in ("a", "b")
-            for number in range(view.checkpoints[(resource, known.id)].record.max_chunks)
-        ]
-    return tuple(writes)
+def checkpoint_deletions(
+    view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]
+) -> Iterator[Guard | Write]:
+    """Yield the writes that delete all saved content of these checkpoints, and guards against a save that adds more."""
+    for one in checkpoints:
+        key, known = keys.checkpoint_key(resource, one.id), view.checkpoints.get((resource, one.id))
+        yield unchanged_guard(key, known)
+        if known is not None:
+            yield delete(key)
+            for slot, number in product("ab", range(known.record.max_chunks)):
+                yield delete(keys.checkpoint_chunk_key(resource, one.id, slot, number))
 
 
 def checkpoint_path_problems(resource: str, others: Sequence[str], path: str) -> list[Problem]:
