@@ -107,9 +107,9 @@ BENCHMARKS: Final = (
     Benchmark("flood", 15, ("default",), "--runs 1"),
     Benchmark("upgrade", 60, ("default",), "--count 3", usual="--count 9"),
     Benchmark("process_failures", 40, ("fast",), "--count 6", usual="--count 19"),
-    Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50"),
+    Benchmark("pacemaker", 40, quick="--runs 1 --seconds 5 --writes 100 --groups 50", curve=("--defaults",)),
     Benchmark("fenced_pair", 90, quick="--runs 1 --silence 10 --faults 0", usual="--silence 30 --faults 5"),
-    Benchmark("keepalived", quick="--runs 2"),
+    Benchmark("keepalived", 10, ("default", "tuned"), "--runs 2"),
     Benchmark("patroni", 30, ("default", "shortest"), "--runs 1"),
     Benchmark("replicated_disk", 90, quick="--failures 3", usual="--failures 5 --only power-of-the-primary"),
 )

@@ -1,10 +1,10 @@
 """Measure keepalived on three lab machines, for comparison with Quorate. Prints one line per figure.
 
-    sudo .venv/bin/python bench/keepalived.py [--runs 5]
+    sudo .venv/bin/python bench/keepalived.py [--runs 5] [--profile default|tuned]
 
 Each figure has the name that it has in `outages.py`. keepalived only moves the address, so the web server runs on all
-nodes all the time. keepalived sends an advertisement and checks the web server every second. It has no quorum and no
-fencing. For a planned move, keepalived is stopped on the owner.
+nodes all the time. keepalived checks the web server every second. It sends an advertisement every second, or every 0.1
+s if it is tuned. It has no quorum and no fencing. For a planned move, keepalived is stopped on the owner.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from figures import report_runs, sized
+from figures import report, report_runs, sized
 from other_clusters import NODES, machines, outage_ms, require, run, start
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
@@ -32,7 +32,7 @@ vrrp_script server {{
 vrrp_instance web {{
     interface {CLIENT_NETWORK.interface}
     virtual_router_id 1
-    advert_int 1
+    @ADVERTISEMENTS@
     nopreempt
     @node1 priority 200
     @node2 priority 150
@@ -46,6 +46,7 @@ vrrp_instance web {{
 }}
 """
 """With equal priorities, two nodes can take the address concurrently. Then clients wait five seconds more."""
+ADVERTISEMENTS: Final = {"default": "advert_int 1", "tuned": "version 3\n    advert_int 0.1"}
 STOP: Final = read_script(__file__, "stop-keepalived")
 
 
@@ -57,16 +58,27 @@ def boot(lab: Lab, node: str) -> None:
     )
 
 
+def owners(lab: Lab) -> list[str]:
+    """Return the nodes that have the address."""
+    return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", VIRTUAL_IP)]
+
+
+def owners_in_partition(lab: Lab) -> int:
+    """Return how many nodes have the address while its owner cannot reach the other nodes, but clients can."""
+    time.sleep(3.0)
+    (owner,) = owners(lab)
+    for other in sorted(set(NODES) - {owner}):
+        lab.partition(owner, other, networks=(CLIENT_NETWORK.name,))
+    time.sleep(5.0)
+    return len(owners(lab))
+
+
 def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
     """Cause a fault on the owner of the address, and restart this node afterwards. Return the outage."""
     lab = scenario.lab
-
-    def owners() -> list[str]:
-        return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", VIRTUAL_IP)]
-
     time.sleep(3.0)  # a node that has just started cannot take over yet
-    scenario.wait_until("one node has the address", lambda: len(owners()) == 1)
-    (owner,) = owners()
+    scenario.wait_until("one node has the address", lambda: len(owners(lab)) == 1)
+    (owner,) = owners(lab)
     found_ms = outage_ms(scenario, lambda: fault(owner))
     if lab.backend.is_on(lab.machine(owner)):
         lab.power_off(owner)
@@ -79,11 +91,14 @@ def main() -> None:
     """Measure each kind of fault."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--runs", type=int, default=sized(5, 1))
+    parser.add_argument("--profile", choices=ADVERTISEMENTS, default="default")
     options = parser.parse_args()
     require("keepalived", ("keepalived",), "keepalived")
     with machines(LAB) as scenario:
         lab = scenario.lab
-        (lab.directory / SHARED_DIRECTORY / "settings").write_text(SETTINGS)
+        (lab.directory / SHARED_DIRECTORY / "settings").write_text(
+            SETTINGS.replace("@ADVERTISEMENTS@", ADVERTISEMENTS[options.profile])
+        )
         for node in NODES:
             boot(lab, node)
         faults: dict[str, Callable[[str], object]] = {
@@ -91,8 +106,10 @@ def main() -> None:
             "crash of the web server": lambda node: backends.kill(group_processes(lab, lab.machine(node))),
             "power loss, owner does not lead the store": lab.power_off,
         }
+        label = f"[keepalived, {options.profile}]"
         for name, fault in faults.items():
-            report_runs(f"{name} [keepalived]", [measure(scenario, fault) for _ in range(options.runs)], "ms")
+            report_runs(f"{name} {label}", [measure(scenario, fault) for _ in range(options.runs)], "ms")
+        report(f"nodes with the address in a partition {label}", owners_in_partition(lab), "nodes")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
     sudo .venv/bin/python bench/pacemaker.py [--runs 5] [--seconds 20] [--writes 400] [--groups 500]
     sudo .venv/bin/python bench/pacemaker.py --silences 2,10,50
+    sudo .venv/bin/python bench/pacemaker.py --defaults [--runs 5]
 
 Each figure has the name and the definition that it has in `cold_start.py`, `idle.py`, `writes.py`, `outages.py` or
 `many_groups.py`. In these names, the node that "leads the store" is Pacemaker's designated controller (DC).
@@ -13,7 +14,8 @@ A new cluster waits 20 s for a DC (`dc-deadtime`). These things are easier for P
 - Pacemaker acknowledges a change before the change is on a disk.
 - Each of the many groups is one Dummy resource, which starts no program and is not monitored.
 
-With `--silences`, Corosync has its default settings, and the figures are those of `silences.py`.
+With `--silences`, Corosync has its default settings, and the figures are those of `silences.py`. With `--defaults`,
+it has them, too, and the web server is checked every 10 s, as most agents advise. Only the outages are measured then.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ from typing import Final
 import idle
 import writes
 from figures import report, report_runs, sized
-from other_clusters import NODES, TIMEOUT_S, first_answer_ms, machines, outage_ms, require, run, start
+from other_clusters import NODES, TIMEOUT_S, first_answer_ms, machines, outage_ms, pause_at_random, require, run, start
 from quorate.lab import backends
 from quorate.lab.plan import CLUSTER_NETWORKS, SHARED_DIRECTORY, SHARED_MOUNT_POINT
 from quorate.lab.scenario import GROUP_NAME, VIRTUAL_IP, WEB_SERVER_ARGV, WEB_SERVER_PORT, Scenario
@@ -149,17 +151,17 @@ class Pacemaker:
         report("a change over one connection [Pacemaker], median", median_ms, "ms", note="answered before it is stored")
         self._settle()
 
-    def measure_outages(self, runs: int) -> None:
+    def measure_outages(self, runs: int, label: str = "Pacemaker", check_interval_s: float = 1.0) -> None:
         """Report how long clients get no response after each kind of fault, without the start of the web server."""
         start_ms = server_start_ms()
         faults: dict[str, Callable[[], float]] = {
             "planned move": self._move,
-            "crash of the web server": self._crash,
+            "crash of the web server": partial(self._crash, check_interval_s),
             "power loss, owner does not lead the store": partial(self._power_loss, is_dc=False),
             "power loss, owner leads the store": partial(self._power_loss, is_dc=True),
         }
         for name, fault in faults.items():
-            report_runs(f"{name} [Pacemaker]", [fault() - start_ms for _ in range(runs)], "ms")
+            report_runs(f"{name} [{label}]", [fault() - start_ms for _ in range(runs)], "ms")
 
     def measure_groups(self, count: int) -> None:
         """Report how long many resources need to start, and to start again after the loss of a third of them."""
@@ -213,9 +215,10 @@ class Pacemaker:
         self._place(first)
         return outage_ms(self._scenario, lambda: self._request_move(second))
 
-    def _crash(self) -> float:
+    def _crash(self, check_interval_s: float) -> float:
         owner = self._nodes()[1]
         self._place(owner)
+        pause_at_random(check_interval_s)
         server = self._scenario.server_pid(self._lab.machine(owner))
         return outage_ms(self._scenario, lambda: backends.kill([server]))
 
@@ -313,10 +316,14 @@ def main() -> None:
     parser.add_argument("--writes", type=int, default=sized(400, 5))
     parser.add_argument("--groups", type=int, default=sized(500, 3))
     parser.add_argument("--silences")
+    parser.add_argument("--defaults", action="store_true")
     options = parser.parse_args()
     require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
     with machines(LAB) as scenario:
-        cluster = Pacemaker(scenario, "" if options.silences else SHORT_TOKEN)
+        cluster = Pacemaker(scenario, "" if options.silences or options.defaults else SHORT_TOKEN)
+        if options.defaults:
+            cluster.form(CONFIGURATION.replace('interval="1s"', 'interval="10s"'))
+            return cluster.measure_outages(options.runs, "Pacemaker, default settings", 10.0)
         took_s = cluster.form()
         if options.silences:
             return cluster.measure_silences([float(one) for one in options.silences.split(",")])
