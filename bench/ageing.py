@@ -50,8 +50,8 @@ def work(number: int, owner: str) -> None:
     with open_cluster() as cluster:
         for change in range(CHANGES):
             cluster.groups.set(GROUP_NAME, {"description": f"round {number:03}, change {change:04}"})
-        for service in range(SERVICES):
-            name = f"service-{number:03}-{service}"
+        names = [f"service-{number:03}-{service}" for service in range(SERVICES)]
+        added = [
             cluster.add(
                 name,
                 program="/bin/sleep 86400",
@@ -59,11 +59,18 @@ def work(number: int, owner: str) -> None:
                 preferred=("node1",),
                 properties={"user": "nobody"},
                 common={"health_check": "command:/bin/true"},
-            ).wait()
+            )
+            for service, name in enumerate(names)
+        ]
+        added[-1].wait()
+        for name in names:
             cluster.remove(name)
         for move in range(MOVES):
-            began_s = boot_time_s()
-            cluster.groups.move(GROUP_NAME, to=owner if move % 2 else "node1").wait()
+            began_s, target = boot_time_s(), owner if move % 2 else "node1"
+            cluster.groups.move(GROUP_NAME, to=target)
+            # `wait` would also watch the group for two seconds.
+            while ((group := cluster.groups.show(GROUP_NAME)).owner, group.state) != (target, "online"):
+                time.sleep(0.02)
             moves_s.append(boot_time_s() - began_s)
     print(1000 * median(moves_s))
 

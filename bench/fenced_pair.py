@@ -74,12 +74,14 @@ def measure_losses(runs: int) -> None:
         report_gap(pair, "fenced pair, the idle node loses power")
         bound_ms = 1000 * shown(pair.lab, "status")["takeover_bound_s"]
         for name, fail in LOSSES.items():
-            found = list[float]()
+            found, errors = list[float](), list[float]()
             for _ in range(runs):
                 found.append(outage_ms(pair.scenario, partial(fail, pair.devices)))
                 pair.repair()
+                errors.append(abs(shown(pair.lab, "incident", "show")["duration_ms"] - found[-1]))
                 pair.scenario.cli(1, "group", "move", GROUP_NAME, "--to", "node2", "--wait")
             report_runs(f"fenced pair, the owner {name}", found, "ms", bound_ms, bound_ms)
+            report(f"fenced pair, the owner {name}: error of the incident's duration", max(errors), "ms", 1000)
 
 
 def measure_three_nodes(runs: int) -> None:

@@ -44,7 +44,8 @@ class Terminal:
             proven = {level_fingerprint(configured_levels(world.view, node)[0], node): 1}
             self.line.do(world.put((keys.fencing_history_key(node), FenceHistory(proven_ms=proven))))
         if words[2] == "test":
-            return ProgramResult(0, b"", b"", "")
+            is_typo = self.line.world.view.fence_devices[words[3]].record.agent != DEVICE[0]
+            return ProgramResult(int(is_typo), b"", b"the agent cannot be run" * is_typo, "")
         argv = [word for word in words[1:] if word != "--wait"]
         done = CliRunner().invoke(main, argv, input=given, env={"QUORATE_ROOT": str(self.line.root)})
         assert done.exit_code == 0, done.output
@@ -75,7 +76,7 @@ def test_choices_are_only_printed_without_a_terminal_or_consent(
     terminal: Terminal, capsys: pytest.CaptureFixture[str], answers: tuple[str, ...]
 ) -> None:
     assert terminal.offer(*answers) == "node_majority"
-    assert "Recommended" in capsys.readouterr().out
+    assert any(line.startswith("  - A witness") for line in capsys.readouterr().out.splitlines())
     assert not terminal.line.world.view.fence_devices
 
 
@@ -87,6 +88,11 @@ def test_pair_begins_only_after_both_tests_and_a_second_run_continues(terminal: 
     assert terminal.offer("yes", "node2") == "fenced_pair"
     assert terminal.powered_off == ["node1 from m2", "node2 from m1"]
     assert {node.state for node in list_nodes(terminal.line.world).nodes} == {"up"}
+
+
+def test_device_that_does_not_work_is_asked_for_again(terminal: Terminal, capsys: pytest.CaptureFixture[str]) -> None:
+    assert terminal.offer("yes", "fence_ipmilam", *DEVICE[1:], *DEVICE, *DEVICE, "node1", "node2") == "fenced_pair"
+    assert "the agent cannot be run" in capsys.readouterr().out
 
 
 def test_command_does_not_power_off_its_own_machine(

@@ -30,18 +30,21 @@ _OPTION: Final = "--yes"
 
 def offer_two_node_choices(
     nodes: Sequence[NodeView], machines: Mapping[str, str], run: RunOnMachine, *, may_ask: bool
-) -> None:
+) -> bool:
     """Print the choices. On a terminal, set up a fenced pair if the user wants one. May raise SetupStepFailed.
 
-    `machines` has the machine of each node, by node name.
+    `machines` has the machine of each node, by node name. Return False if steps of the setup remain.
     """
-    echo(CHOICES)
+    for line in CHOICES.split("\n"):
+        echo(line)
     if not (may_ask and prompts.is_interactive() and machines.keys() == {node.name for node in nodes}):
-        return
-    if prompts.prompt("Set up a fenced pair now? (yes/no)", _OPTION, default="no").casefold() not in {"y", "yes"}:
-        return
+        return True
     host, boot_id = socket.gethostname().partition(".")[0], own_boot_id()
     local = {node.name for node in nodes if node.name == host or (boot_id and node.boot_id == boot_id)}
+    for name in local:
+        echo(f"This command runs on {name}, so you would have to run the last steps on the other node.")
+    if prompts.prompt("Set up a fenced pair now? (yes/no)", _OPTION, default="no").casefold() not in {"y", "yes"}:
+        return True
     first, second = sorted(machines, key=lambda name: name in local)
     steps = [
         (peer, node, words)
@@ -59,7 +62,7 @@ def offer_two_node_choices(
         while steps:
             peer, node, words = steps[0]
             if words[2] == "drain" and not _may_power_off(node, is_local=node in local):
-                return
+                return False
             echo_progress_line(f"on {peer}: {shlex.join(words)}")
             run_checked(run, machines[peer], (*words, "--yes") if "--power-off" in words else words)
             del steps[0]
@@ -67,6 +70,7 @@ def offer_two_node_choices(
         echo("The fenced pair has not begun. These commands remain:" if steps else "The nodes are a fenced pair now.")
         for peer, _, words in steps:
             echo(f"  on {peer}: {shlex.join(words)}")
+    return True
 
 
 def _may_power_off(node: str, *, is_local: bool) -> bool:
@@ -81,6 +85,17 @@ def _unproven_devices(run: RunOnMachine, machine: str, node: str) -> list[str]:
     known = decode(run_checked(run, machine, ("quorate", "fence", "list", "--json")), FenceDeviceList, machine)
     if devices := [device for device in known.devices if node in device.plugs]:
         return [device.name for device in devices if node not in device.proven_for]
+    while True:
+        name = _create_device(run, machine, node)
+        if (tested := run(machine, ("quorate", "fence", "test", name), b"")).status == 0:
+            return [name]
+        for line in (tested.output + tested.errors).decode(errors="replace").splitlines():
+            echo(line)
+        run_checked(run, machine, ("quorate", "fence", "delete", name))
+        echo("This device does not work, and was deleted again. Correct your answers, or press Ctrl+C.")
+
+
+def _create_device(run: RunOnMachine, machine: str, node: str) -> str:
     agent = prompts.prompt(f"Fence agent that powers off {node}", _OPTION, default="fence_ipmilan")
     plug = prompts.prompt(f"Plug or name of {node} at the device", _OPTION, default=node)
     while True:
@@ -92,4 +107,4 @@ def _unproven_devices(run: RunOnMachine, machine: str, node: str) -> list[str]:
     name, options = f"fence-{node}", [f"--agent={agent}", f"--node={node}={plug}", "--action=reboot"]
     options += [f"--set={pair}" for pair in pairs] + ["--secret-file=password=-"] * bool(password)
     run_checked(run, machine, ("quorate", "fence", "create", name, *options), password.encode())
-    return [name]
+    return name

@@ -320,6 +320,20 @@ def test_incident_includes_the_failover_after_hours_of_waiting_for_fencing() -> 
     assert seen.one().duration_ms == 1000 * fenced_s
 
 
+def test_incident_begins_with_the_silence_although_the_suspicion_is_committed_late() -> None:
+    """The survivor of a pair was etcd's leader. Its write stayed in the log until the peer was confirmed off."""
+    seen = Watched()
+    seen.book = IncidentRecorder(1)
+    seen.see(0.0, None)
+    suspicion = SuspicionRecord(id="m", author=1, epoch=1, silent_ms=500, at_s=WALL_S + 10.0)
+    seen.cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    seen.see(48.0, [keys.member_key(2)])
+    seen.down(2, 48.0, "confirmed")
+    seen.decided("g", 48.0)
+    seen.said("g", 49.0)
+    assert (seen.one().duration_ms, seen.one().durations.fence_ms) == (39_500, 38_000)
+
+
 def test_successful_restart_is_not_part_of_a_later_incident() -> None:
     seen = Watched()
     seen.said("g", 1.0, states="failed")

@@ -85,7 +85,9 @@ async def strand(world: NodeInMemory) -> MemoryStrandedPair:
     world.age_s = 60.0
     world.view.observed = replace(world.view.observed, kept_running_nodes=frozenset({1}), silent_nodes=frozenset({2}))
     world.store_complaints = (
-        error("pair_waits_for_fencing", where="quorum", node="node2", why="ipmi-2 does not respond"),
+        error(
+            "pair_waits_for_fencing", where="quorum", node="node2", why="ipmi-2 does not respond", when="if this lasts"
+        ),
     )
     world.stranded = pair = MemoryStrandedPair()
     return pair

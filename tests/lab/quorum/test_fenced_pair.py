@@ -18,6 +18,7 @@ def pair() -> Iterator[FencedCluster]:
     with fenced_cluster("pair", 2) as made:
         assert quorate(made.lab, 1, "quorum", "set", "fenced_pair").stderr.count("fence_device_unproven") == 2
         made.begin_pair()
+        assert not shown(made.lab, "incident", "list")["incidents"], "a power-off test is no failure"
         made.add_web_with_file_system()
         yield made
 
@@ -35,6 +36,7 @@ def test_owner_wins_a_partition_and_the_fenced_node_cannot_strike_back(pair: Fen
             return "pair_without_ticket" in quorate(pair.lab, 1, "node", "confirm-off", "node2", "--yes").stderr
 
         until("node 1 says that it may lack changes", is_refused, TIMEOUT_S)
+        assert "node2 may have fenced this node" in quorate(pair.lab, 1, "status").stderr
     assert pair.devices.fencings() == {1: before[1] + 1, 2: before[2]}
     check_nothing_lost({"made-alone"} - group_names(shown(pair.lab, "group", "list")))
 

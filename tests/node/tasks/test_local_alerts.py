@@ -249,6 +249,8 @@ async def test_wrong_monitor_gets_all_problems_and_narrow_filters_get_a_warning(
 
 async def test_alert_of_a_stranded_pair_names_the_command_that_ends_the_wait(node: Node) -> None:
     node.has_database = False
-    node.causes.append(error("pair_waits_for_fencing", node="node2", why="ipmi-2 does not respond"))
+    node.causes.append(
+        error("pair_waits_for_fencing", node="node2", why="ipmi-2 does not respond", when="if this lasts")
+    )
     assert await node.sends(40) == ["began"]
     assert "quorate node confirm-off node2" in node.world.alert_sender.sent[0][1].text

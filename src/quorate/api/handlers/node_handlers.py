@@ -25,7 +25,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.membership import PowerOffAttestation
-from quorate.model.problems import Refused, error, quote_name
+from quorate.model.problems import Refused, error, quote_name, warning
 from quorate.runtime.threads import in_thread
 from quorate.schema import internal_api
 from quorate.schema.api_operation import NoInput
@@ -85,7 +85,7 @@ async def _continue_alone(call: ApiCall[Any], pair: StrandedPair, confirmed: str
         raise Refused(problems)
     result = ChangeResult(id=str(peer.node), name=peer.name, changed=not call.is_preview)
     if call.is_preview:
-        return to_response(result, "preview")
+        return replace(to_response(result, "preview"), warnings=(warning("pair_would_continue", node=peer.name),))
     proof = (
         None if confirmed is None else PowerOffAttestation(kind="confirmed", by=at.author, at=at.at, reason=at.reason)
     )

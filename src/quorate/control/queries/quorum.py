@@ -30,6 +30,7 @@ from quorate.core.quorum.quorum_health import (
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
+from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import (
     LIGHT_WITNESS_STORAGE_KINDS,
@@ -37,7 +38,7 @@ from quorate.model.quorum.configuration import (
     TIE_BREAKER_KINDS,
     ForcedQuorum,
 )
-from quorate.model.text.formatting import join_names
+from quorate.model.text.formatting import capitalize_sentence, join_names
 from quorate.schema.quorum import QuorumView, QuorumWhatIfResponse, VoterView
 
 WSFC_QUORUM_MODEL_NUMBERS: Final = {
@@ -59,6 +60,10 @@ def show_quorum(context: Context) -> QuorumView:
         raise cluster_not_formed_error(context)
     spec, now = view.quorum_spec, quorum_summary(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
+    # The votes in an outdated cache would promise that the cluster survives a loss that it has not survived.
+    if stale := [one for one in context.store_problems() if one.code in STALE_DATA_PROBLEM_CODES]:
+        silent = {node_name(view, node) for node in view.observed.silent_nodes}
+        voters = [replace(one, up=one.up and one.name not in silent) for one in voters]
     if spec.kind and spec.kind not in TIE_BREAKER_KINDS:
         voters.append(_voter(view, QUORUM_RESOURCE_VOTER_ID))
     holder = witness_record_holder(view) if spec.kind in LIGHT_WITNESS_STORAGE_KINDS else view.quorum_holder()
@@ -81,9 +86,9 @@ def show_quorum(context: Context) -> QuorumView:
         settled=settled,
         waiting="" if settled else why,
         sentences=(
-            *(p.what for p in context.store_problems() if p.code in STALE_DATA_PROBLEM_CODES),
-            *_sentences(view),
-            *_describe_fencing(view, context.wall_time_s()),
+            *(f"{capitalize_sentence(one.what)}." for one in stale),
+            *(f"{capitalize_sentence(one.remedy)}" for one in stale if one.code in STRANDED_PAIR_PROBLEM_CODES),
+            *(() if stale else (*_sentences(view), *_describe_fencing(view, context.wall_time_s()))),
         ),
     )
 

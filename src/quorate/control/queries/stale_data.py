@@ -119,6 +119,16 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
     )
 
 
+def unpaired_node_remedy(peer: NodeSpec) -> str:
+    """Return the advice for a node of a fenced pair that has lost its ticket, and does not hear its peer."""
+    return (
+        f"{peer.name} may have fenced this node, and may run the groups alone with newer data. Repair the network to "
+        f"it, or start it. Only if {peer.name} is lost and certainly off, run here: systemctl stop quorate; quorate "
+        f"cluster start --force-quorum --without {peer.name}; systemctl start quorate. Before Quorate starts on "
+        f"{peer.name} again, delete /var/lib/quorate/pair-survivor.json there"
+    )
+
+
 def store_outage_problem(
     age_s: float,
     *,

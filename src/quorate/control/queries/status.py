@@ -64,6 +64,7 @@ from quorate.core.explain.replicas import (
     lagging_replicas,
     stalled_replicas,
 )
+from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.housekeeping.backup_schedule import backup_status_problems
 from quorate.core.membership.admission_rules import is_quarantine_overridden
@@ -318,7 +319,7 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     if view.forced is not None:
         return [forced_quorum_warning(view, view.forced.record)]
     if spec.model == "fenced_pair":
-        why = quorum_storage_problem(view)
+        why = "" if is_keep_running_maintenance(view, context.wall_time_s()) else quorum_storage_problem(view)
         return [warning("fenced_pair_trouble", where="quorum", why=why)] if why else []
     light = spec.model == "light_witness"
     why = quorum_storage_problem(view) if spec.votes or light else quorum_vote_obstacle(view)

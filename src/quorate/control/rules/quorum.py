@@ -35,12 +35,12 @@ def _fenced_pair_problems(plan: Plan, before: QuorumSpec, after: QuorumSpec) -> 
     if before.model == after.model:
         return []
     view = plan.view
-    found = level_problems(view, "a fenced pair") + fencing_gaps(plan.wanted)
+    is_two = len(view.nodes) == LIGHT_WITNESS_VOTER_COUNT
+    found = [] if is_two else [error("pair_not_two", where="model", count=len(view.nodes))]
+    found += level_problems(view, "a fenced pair") + fencing_gaps(plan.wanted)
     if before.kind not in {"", "fence_devices"}:
         found.append(error("quorum_storage_in_use", where="storage", path=before.path))
-    if len(view.nodes) != LIGHT_WITNESS_VOTER_COUNT:
-        found.append(error("pair_not_two", where="model", count=len(view.nodes)))
-    elif absent := view.nodes.keys() - (view.voters_up() - view.authority.pending_voters):
+    if is_two and (absent := view.nodes.keys() - (view.voters_up() - view.authority.pending_voters)):
         found.append(error("pair_needs_both", where="model", nodes=_names(view, absent)))
     return found
 

@@ -104,7 +104,7 @@ class ClusterFormation:
                 self._commit(context, None, "", boot_id, "nobody to wait for")
             return
         attestation = power_off_attestation_of(old.record)
-        confirmed = attestation is not None and attestation.kind == "confirmed"
+        confirmed = attestation is not None and attestation.is_from_operator
         if view.expulsions_left == 0 and not confirmed and old.record.node not in (context.node, *view.joins):
             # Too many nodes were declared down recently, so an operator must check first
             # (`core.membership.expulsion_limit`). The operator can confirm only a suspected node as off.

@@ -196,7 +196,7 @@ class FailureDetector:
         if not context.sentinel_confirmed(suspicion.order_serial):
             return
         attestation = power_off_attestation_of(known.record)
-        confirmed = attestation is not None and attestation.kind == "confirmed"
+        confirmed = attestation is not None and attestation.is_from_operator
         suspended = not confirmed and self._limit_reached(suspicion, context)
         # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this lease (rule 10).
         if context.has_confirmed_end(peer) and not suspended:
@@ -284,6 +284,7 @@ class FailureDetector:
                 silent_ms=(
                     round(1000 * (context.now - suspicion.silent_since)) if suspicion.silent_since is not None else 0
                 ),
+                at_s=context.wall_s,
             ),
         )
         if context.commit(purposes.SuspectNode(peer.node), guards, (member_put_op(suspected),)):

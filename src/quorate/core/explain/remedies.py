@@ -9,7 +9,7 @@ import shlex
 from collections.abc import Iterable
 from ipaddress import ip_address
 
-from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.failover.maintenance import find_maintenance, is_keep_running_maintenance
 from quorate.core.membership.admission_rules import is_quarantine_overridden
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.quarantine import quarantine_of
@@ -260,6 +260,8 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
         return f"solve the reported problem of {_names(view, able)}"
     if spec.model == "light_witness" and len(voters) == LIGHT_WITNESS_VOTER_COUNT:
         return "check that both nodes reach the light witness: quorate quorum show"
+    if spec.model == "fenced_pair" and is_keep_running_maintenance(view, wall_s):
+        return "this is expected until the maintenance ends"
     if spec.model == "fenced_pair":
         return "a fenced pair needs two nodes with working fence devices. For details: quorate quorum show"
     pair = ". Two nodes can also use fence devices: docs/howto/two-nodes.md" if len(view.nodes) == 2 else ""

@@ -86,11 +86,12 @@ def predict_loss(
     found = predict(
         view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, unfenced=stuck, baseline=usual
     )
+    further = failure_tolerance_without(view, frozenset(lost_voters))
     return LossForecast(
         lost_voters,
         keeps,
         found,
-        failure_tolerance_without(view, frozenset(lost_voters)),
+        max(further, 0) if keeps and needs_majority else further,  # with a tie-breaker, one of two voters is enough
         waiting,
         tuple(_net_steps(view, changed_copy, found)),
         commits_wait,

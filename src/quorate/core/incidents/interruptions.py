@@ -80,7 +80,8 @@ class InterruptionRecorder:
         if kept is None or any(key.startswith(keys.MEMBER) for key in kept):
             for node, known in view.authority.members.items():
                 if (suspicion := known.record.suspicion) is not None:
-                    self._silent_since_s.setdefault(node, wall_s - suspicion.silent_ms / 1000)
+                    suspected_s = wall_s - suspicion.age_s(self._node, wall_s)
+                    self._silent_since_s.setdefault(node, suspected_s - suspicion.silent_ms / 1000)
                 elif known.record.state == "up":
                     self._silent_since_s.pop(node, None)
                 if not (written_s := known.record.stopped_at_s):

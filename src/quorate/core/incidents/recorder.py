@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.failover.failover_limits import failover_limit, failovers_since_reset
 from quorate.core.fencing.required_proof import fencing_shortfall
+from quorate.core.fencing.targets import active_power_off_test
 from quorate.core.group_run.restart_policy import RETRY_BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lease_expiry import (
@@ -165,8 +166,8 @@ class IncidentRecorder:
         if record.state == "up" and suspicion is None:
             self._suspected.pop(node, None)
         elif suspicion is not None and node not in self._suspected:
-            silent_s = suspicion.silent_ms / 1000
-            self._suspected[node] = ObservedSuspicion(record.incarnation, now_s, silent_s, suspicion.author)
+            at_s, silent_s = now_s - suspicion.age_s(self._node, wall_s), suspicion.silent_ms / 1000
+            self._suspected[node] = ObservedSuspicion(record.incarnation, at_s, silent_s, suspicion.author)
         if before is None or before.state != "up":
             if before is not None and record.proof not in {"", before.proof}:  # an admitted node has no proof
                 self._add_proof_entry(view, record, now_s)
@@ -174,9 +175,15 @@ class IncidentRecorder:
         if record.state == "up" and record.incarnation == before.incarnation:
             return
         proof = record.proof if record.state == "down" else "replaced"
-        if proof != "released" and not view.node_intent(node).stopping:
+        if proof != "released" and not view.node_intent(node).stopping and not self._is_tested(view, node, wall_s):
             stopped_s = now_s - seconds_since_lease_loss(view, record, self._node, wall_s)
             self._open_for_lost_node(view, before, proof, self._unused_id(known.revision), now_s, stopped_s)
+
+    def _is_tested(self, view: ClusterView, node: int, wall_s: float) -> bool:
+        """Return True if a test of fence devices has powered the node off, and has interrupted no group."""
+        owned = (group for group, now in self._owned.items() if now.owner == node and view.resources_of.get(group))
+        is_idle = not any(should_group_be_online(view.intent(group)) for group in owned)
+        return is_idle and active_power_off_test(view, node, wall_s) is not None
 
     def _open_for_lost_node(
         self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float

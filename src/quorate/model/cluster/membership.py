@@ -52,6 +52,13 @@ class PowerOffAttestation(Value, frozen=True, kw_only=True):
     at: str
     """The wall time of the statement. Informational only."""
     reason: str = ""
+    on_request: bool = False
+    """True if an operator has requested the fencing."""
+
+    @property
+    def is_from_operator(self) -> bool:
+        """True if this proof also counts while automatic failover is suspended."""
+        return self.kind == "confirmed" or self.on_request
 
 
 class SuspicionRecord(Value, frozen=True, kw_only=True):
@@ -66,6 +73,15 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
     attestation: PowerOffAttestation | None = None
     silent_ms: int = 0
     """How long the node had been unreachable when it was suspected. Informational only (`core.incidents`)."""
+    at_s: float = 0.0
+    """The author's wall-clock time when it sent this record; 0.0 if unknown. Informational only."""
+
+    def age_s(self, observer: int, wall_s: float) -> float:
+        """Return how long ago the record was sent; 0.0 for any node but its author, whose clock may differ.
+
+        Without a majority, etcd can keep the write for hours before it commits it.
+        """
+        return max(0.0, wall_s - self.at_s) if self.at_s and observer == self.author else 0.0
 
 
 class MemberRecord(Value, frozen=True, kw_only=True):

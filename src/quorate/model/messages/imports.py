@@ -279,8 +279,8 @@ PROBLEMS: Final[Messages] = {
     "import_fenced_pair": Message(
         "this cluster has two nodes with fence devices: two_node needs a witness, or the quorum model fenced_pair",
         cause="The file cannot set this model, because each device must first pass a power-off test.",
-        remedy="prefer a witness (docs/howto/two-nodes.md). Or apply the file, test each device with `quorate fence "
-        "test DEVICE --power-off NODE`, and run: quorate quorum set fenced_pair --wait",
+        remedy="prefer a witness. Or apply the file, and follow docs/howto/two-nodes.md up to `quorate quorum set "
+        "fenced_pair --wait`. A fenced pair needs no pcmk_delay_base or pcmk_delay_max",
     ),
     "import_freeze": Message(
         "no-quorum-policy=freeze corresponds to without_majority=keep_running, which you must set later",

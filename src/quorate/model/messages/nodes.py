@@ -119,7 +119,8 @@ PROBLEMS: Final[Messages] = {
     "fence_device_unproven": Message(
         "fence device {device} has not powered off {node!n} in a test with its current settings, so it is no proof",
         cause="With a wrong plug, the device would report success while the node keeps its groups running.",
-        remedy="drain the node, then run: quorate fence test {device!q} --power-off {node!q}",
+        remedy="on another node, run: quorate node drain {node!q} --wait; quorate fence test {device!q} --power-off "
+        "{node!q}; quorate node resume {node!q}",
     ),
     "group_stays": Message(
         "group {group} is on {node!n}, and no other node can take it: {reasons}",
@@ -347,7 +348,7 @@ PROBLEMS: Final[Messages] = {
     "power_off_test_running": Message(
         "a test of fence devices is powering {node!n} off and on",
         cause="The test ends when the node has rebooted. Only one test runs at a time.",
-        remedy="wait up to 15 minutes",
+        remedy="wait up to 15 minutes. If another machine has gone off, the plug is wrong: power that machine on",
     ),
     "power_off_test_with_groups": Message(
         "{node!n} runs {groups}",

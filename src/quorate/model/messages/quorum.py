@@ -11,7 +11,8 @@ PROBLEMS: Final[Messages] = {
         "the fenced pair may need an operator if a node fails now: {why}",
         cause="A node continues alone only if it was paired before, and can fence the other one. Pairing takes a "
         "few seconds.",
-        remedy="check the devices with quorate fence test. For details: quorate quorum show",
+        remedy="if this lasts for a minute, check the devices with quorate fence test. For details: quorate quorum "
+        "show",
     ),
     "kept_running_not_named": Message(
         "--without must also name {nodes}",
@@ -94,7 +95,7 @@ PROBLEMS: Final[Messages] = {
     "pair_other_node": Message(
         "{given} is not the other node of this fenced pair",
         cause="Without the cluster database, a node can only act on its peer.",
-        remedy="name {node}, or run the command there",
+        remedy="name {node}. To act on this node, run the command on {node}",
     ),
     "pair_peer_may_continue": Message(
         "if {node} has continued alone before, it does so again at its next boot, and groups run twice",
@@ -109,8 +110,13 @@ PROBLEMS: Final[Messages] = {
     "pair_waits_for_fencing": Message(
         "{node!n} is unreachable, and is not fenced yet: {why}",
         cause="One node of a fenced pair continues alone only after the other one is off.",
-        remedy="if this lasts for a minute, power the machine off, and then run here: quorate node confirm-off "
+        remedy="{when:if this lasts for a minute}, power the machine off, and then run here: quorate node confirm-off "
         "{node!q}",
+    ),
+    "pair_would_continue": Message(
+        "{node!n} would count as off, and this node would continue alone with all groups",
+        cause="Without the cluster database, a preview cannot list the steps of the groups.",
+        remedy="to do that, run the command without --dry-run",
     ),
     "pair_with_storage": Message(
         "a fenced pair uses no quorum storage or witness",
@@ -140,9 +146,8 @@ PROBLEMS: Final[Messages] = {
         remedy="give an absolute path that is the same on every node",
     ),
     "quorum_resource_needed": Message(
-        "without the quorum resource, only {up} of {voters} would be up",
-        cause="The new model removes the vote of the quorum resource, and the nodes that are up would have no "
-        "majority.",
+        "with node_majority, only {up} of {voters} would be up",
+        cause="The new model has no quorum resource or tie-breaker, and the nodes that are up would have no majority.",
         remedy="start the nodes that are down first",
     ),
     "quorum_resource_waits": Message(

@@ -5,8 +5,14 @@ from __future__ import annotations
 import datetime as dt
 
 from quorate.control.nodes.rebuild_member import failed_tasks_warning, member_failure_error, stale_member_data_error
-from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_problem, store_outage_remedy
+from quorate.control.queries.stale_data import (
+    force_quorum_remedy,
+    store_outage_problem,
+    store_outage_remedy,
+    unpaired_node_remedy,
+)
 from quorate.core.explain.remedies import version_mismatch_remedy
+from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.membership.versions import functional_level, incompatibility_reason
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
@@ -101,14 +107,13 @@ class LocalProblemCollector(LocalValue):
             or self.light.has_forbidden_start
             or (age.is_corrupt and any(one.log and not one.silent for one in context.heard())),
         )
-        if (
-            forcing is not None
-            and lease_over
-            and not lost
-            and self.pair.problem() is None
-            and not self.pair.state.survivor
-        ):
-            remedy = f"{remedy}. {force_quorum_remedy(forcing, nodes)}"
+        is_planned = is_keep_running_maintenance(context.view, context.wall_time_s())
+        if is_planned:
+            remedy = f"this is expected while you work on the network. Otherwise, {remedy}"
+        elif forcing is not None and lease_over and not (lost or self.pair.problem() or self.pair.state.survivor):
+            peer = self.pair.fencer.peer
+            is_unpaired = context.quorum_spec.model == "fenced_pair" and peer.node in forcing.absent
+            remedy = unpaired_node_remedy(peer) if is_unpaired else f"{remedy}. {force_quorum_remedy(forcing, nodes)}"
         has_responded = bool(context.cache_updated_at)
         return store_outage_problem(
             context.cache_age_s(),

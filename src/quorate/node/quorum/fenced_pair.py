@@ -14,6 +14,7 @@ from typing import Final, assert_never
 
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.authority.messages import Peer
+from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.fencing.targets import FenceTarget, fence_success_transaction
 from quorate.core.membership.pair_plan import build_fence_plan
 from quorate.core.quorum import fenced_pair as rules
@@ -98,7 +99,9 @@ class FencedPairTask:
             return None
         if self._context.receives_heartbeats_from(peer.node):
             return error("pair_without_store", where="quorum", node=peer.name)
-        return error("pair_waits_for_fencing", where="quorum", node=peer.name, why=self.fencer.why_waiting())
+        is_planned = is_keep_running_maintenance(self._context.view, self._context.wall_time_s())
+        when = "only if it has really failed" if is_planned else "if this lasts for a minute"
+        return error("pair_waits_for_fencing", where="quorum", node=peer.name, why=self.fencer.why_waiting(), when=when)
 
     async def wait_until_member_may_start(self) -> None:
         """Return as soon as this node's etcd member cannot lead with outdated data (P7)."""

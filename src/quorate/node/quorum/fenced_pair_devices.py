@@ -12,7 +12,6 @@ from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.pair_waits import STATUS_INTERVAL_S, FenceWait
 from quorate.core.fencing.targets import MAX_RECORDED_FENCE_ATTEMPTS, FenceLevel, fence_action, level_name
 from quorate.core.quorum.fenced_pair import is_paired
-from quorate.model.base import replace
 from quorate.model.cluster.fenced_pair import FencePlan, PairTicket, SurvivorRecord
 from quorate.model.cluster.fencing import FenceAttempt
 from quorate.model.cluster.membership import PowerOffAttestation
@@ -123,9 +122,8 @@ class PairFencer:
                     log.warning("fenced pair", detail=problems[-1].what)
                     break
             else:
-                proof = PowerOffAttestation(kind="fenced", by=level_name(level), at=self._context.wall_time())
-                if on_request:  # only an operator's proof counts while failover is suspended
-                    proof = replace(proof, kind="confirmed", by=f"an operator with {proof.by}")
+                at = self._context.wall_time()
+                proof = PowerOffAttestation(kind="fenced", by=level_name(level), at=at, on_request=on_request)
                 self.powered_off = ticket.id, SurvivorRecord(attestation=proof, incarnations=incarnations)
                 log.warning("fenced pair", detail=f"{peer.name} was fenced by {proof.by}")
                 return ()

@@ -262,9 +262,9 @@ def _create_over_ssh(
     if len(status.nodes) == 2 and not (status.store.further_losses or status.store.is_fenced_pair):
         machines = {node.name: node.machine for node in proposal.nodes}
         try:
-            offer_two_node_choices(
-                status.nodes, machines, ssh_runner(ssh, hosts, STEP_TIMEOUT_S), may_ask=not is_confirmed
-            )
+            run = ssh_runner(ssh, hosts, STEP_TIMEOUT_S)
+            if not offer_two_node_choices(status.nodes, machines, run, may_ask=not is_confirmed):
+                return None
         except SetupStepFailed as failed:
             session.fail([failed.problem], ExitStatus.FAILED)
     return echo("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")

@@ -153,6 +153,6 @@ def set_model(
     )
     session.finish(
         session.change(api.SET_QUORUM(body=request)),
-        "quorum configuration changed",
+        f"the model is {model} now" if model else "quorum configuration changed",
         "quorum configuration saved; the votes are being changed",
     )
