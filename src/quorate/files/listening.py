@@ -104,6 +104,6 @@ def process_ids() -> list[int]:
 def open_files(pid: int) -> Iterator[str]:
     """Yield the open files of a process, or nothing if it has exited or belongs to another user."""
     with contextlib.suppress(OSError):
-        for entry in Path(f"/proc/{pid}/fd").iterdir():
+        for name in os.listdir(f"/proc/{pid}/fd"):  # noqa: PTH208 - Path would take most of the time
             with contextlib.suppress(OSError):  # the file was closed a moment ago
-                yield str(entry.readlink())
+                yield os.readlink(f"/proc/{pid}/fd/{name}")  # noqa: PTH115

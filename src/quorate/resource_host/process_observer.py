@@ -68,8 +68,8 @@ class ProcessWatch:
         is_starting, new = self.scans <= START_SCANS, listeners.keys() - self._is_own.keys()
         has_new_port = any(listeners[name].port not in ephemeral for name in new)
         if is_starting or has_new_port or self.scans % SCANS_PER_PROCESS_LIST == 0:
-            self._pids = self._list_pids()
-            if is_starting or new:
+            previous, self._pids = self._pids, self._list_pids()
+            if new or (is_starting and self._pids != previous):
                 files = {name for pid in self._pids for name in open_files(pid)}
                 self._is_own = {name: name in files for name in listeners}
         # No entry is dropped here, because the kernel's list can miss a socket while other programs open theirs.

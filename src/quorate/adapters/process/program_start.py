@@ -15,6 +15,7 @@ import os
 import resource
 import shutil
 import signal
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -27,6 +28,7 @@ from quorate.adapters.process.requests import SendSignals, StartProgram
 from quorate.files.executed_files import MAX_SHEBANG_BYTES
 from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
 
+PARENT_EXIT_POLL_S: Final = 0.0005
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
 """Signals that the helper or Python ignores. A program would inherit that disposition."""
 
@@ -233,8 +235,8 @@ def _wake_init_process(wake: int | None) -> None:
     """Wait until the sandbox's init process is this process's parent, then notify init through the pipe `wake`."""
     if wake is None:
         return  # a machine sandbox has no init process
-    while os.getppid() != 1:  # the parent exits right away, and normally already has
-        os.sched_yield()
+    while os.getppid() != 1:  # the parent is exiting; a busy wait would take the CPU that it needs for that
+        time.sleep(PARENT_EXIT_POLL_S)
     os.write(wake, b"+")
 
 

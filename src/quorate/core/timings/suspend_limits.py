@@ -5,7 +5,7 @@ See design §4, rule 15.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 from typing import Final
 
 from quorate.core.authority.messages import GroupSuspendLimit, SentinelReport, SuspendLimits
@@ -60,7 +60,7 @@ class SuspendLimitTracker:
         self._limits: dict[str, GroupSuspendLimit] = {}
         self._incarnation: str | None = None
 
-    def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
+    def update(self, touched: Collection[str], incarnation: str) -> tuple[SuspendLimits, ...]:
         """Recompute how long the `touched` groups may stay frozen. Return all groups' limits if any changed."""
         has_changed, self._incarnation = incarnation != self._incarnation, incarnation
         for group in {*self._view.groups, *self._limits} if has_changed else touched:
@@ -69,7 +69,8 @@ class SuspendLimitTracker:
                 has_changed = True
             if limit is not None:
                 self._limits[group] = limit
-        has_changed = self._forget_deleted() or has_changed
+        if len(touched) >= len(self._view.groups):  # after a full read, `touched` lacks the deleted groups
+            has_changed = self._forget_deleted() or has_changed
         return (SuspendLimits(tuple(sorted(self._limits.values()))),) if has_changed else ()
 
     def _forget_deleted(self) -> bool:

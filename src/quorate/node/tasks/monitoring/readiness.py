@@ -36,6 +36,8 @@ SETTLE_S: Final = 2.0
 """The pause after a change, so that one check covers the changes that belong together."""
 SETTLE_PER_RESOURCE_S: Final = 0.002
 """Planning visits every resource after each pause. With this addition, it takes about 1 % of the time."""
+MAX_SETTLE_FACTOR: Final = 15
+"""While changes keep coming, that addition grows up to this factor: to 30 s with 1,000 resources."""
 MIN_PAUSE_S: Final = 20.0
 """The pause after a check that a change has caused. It limits the CPU time in a cluster that changes all the time."""
 EARLY_CHECK_S: Final = CHECK_INTERVAL_S / 2
@@ -75,9 +77,7 @@ class ReadinessTask:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout_at(next_s):
                     await self.wake.wait()
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(SETTLE_S + SETTLE_PER_RESOURCE_S * len(self._context.view.resources)):
-                    await self._has_request.wait()
+            await self._settle()
             await self._context.defer_to_leases()
             self._has_request.clear()
             next_s = loop.time() + CHECK_INTERVAL_S
@@ -87,6 +87,17 @@ class ReadinessTask:
                 except (StoreError, DecryptionError) as problem:
                     log.warning("readiness", detail=f"the report about readiness waits: {problem}")
                     next_s = loop.time() + MIN_PAUSE_S
+
+    async def _settle(self) -> None:
+        """Pause until a check is requested, or the changes have ended. Hundreds of starts need the CPU more."""
+        view, loop = self._context.view, asyncio.get_running_loop()
+        extra_s = SETTLE_PER_RESOURCE_S * len(view.resources)
+        ends_s, revision = loop.time() + SETTLE_S + MAX_SETTLE_FACTOR * extra_s, -1
+        while revision != view.position.revision and loop.time() < ends_s and not self._has_request.is_set():
+            revision = view.position.revision
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout_at(min(ends_s, loop.time() + SETTLE_S + extra_s)):
+                    await self._has_request.wait()
 
     async def _plan(self, key: str) -> dict[str, CheckInputs]:
         view = self._context.view.copy_with_writes(())
