@@ -103,6 +103,7 @@ BENCHMARKS: Final = (
     Benchmark("light_witness", 15, ("fast",), "--runs 1"),
     Benchmark("shares", 20, ("fast",), "--runs 2"),
     Benchmark("overload", profiles=("default",), quick="--nodes 3 --seconds 10"),
+    Benchmark("busy_machines", 60, quick="--seconds 20"),
     Benchmark("ageing", 120, quick="--rounds 4"),
     Benchmark("flood", 15, ("default",), "--runs 1"),
     Benchmark("upgrade", 60, ("default",), "--count 3", usual="--count 9"),
