@@ -70,18 +70,15 @@ def test_damaged_member_of_two_voters_is_rebuilt_and_no_lease_ends() -> None:
 
 
 def test_resync_that_is_interrupted_by_a_power_loss_of_both_nodes_begins_again() -> None:
-    """Node 1 formed the cluster, so the first entries of the log say that it votes alone."""
+    """A resync takes only a second, so the test creates its remains. The log begins with node 1 as the only voter."""
     with on_loopback("d-resync", 2) as lab:
         Scenario(lab, lambda _: None).bring_up()
         quorate_output(lab, 2, "group", "create", "kept")
         data = data_of(lab, 1)
-        lab.freeze(1, "etcd")
-        os.truncate(data_file_path(data), 8192)
-        lab.kill(1, ["etcd"])
-        until("the resync has begun", data.with_suffix(".resync").exists, TIMEOUT_S)
         lab.power_off(2)
         lab.power_off(1)
-        assert not data.exists()
+        os.truncate(data_file_path(data), 8192)
+        data.rename(data.with_suffix(".resync"))
         start(lab, 1, 2)
         check_all_have(lab, "kept", 1, 2)
 
