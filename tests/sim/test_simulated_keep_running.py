@@ -25,9 +25,12 @@ HOURS_LATER_S = 12 * 3600.0
 
 @pytest.mark.slow
 @pytest.mark.no_cover
-@pytest.mark.parametrize("seed", [1, 12, 13, 74])
+@pytest.mark.parametrize("seed", [1, 12, 13, 74, 77])
 def test_nodes_that_keep_running_keep_every_promise(seed: int) -> None:
-    """Seed 74 is a cold start in a maintenance, after which `confirm-off` once refused the lost coordinator."""
+    """Seed 74 is a cold start in a maintenance, after which `confirm-off` once refused the lost coordinator.
+
+    In seed 77, an upgrade costs the coordinator its lease again while it waits for the last link.
+    """
     assert not run_keep_running(seed).problem
 
 

@@ -247,7 +247,7 @@ _TAGS_OF_1_X: Final[dict[type, str]] = {
     DaemonExiting: "ServiceEnds",
     ProcessListReport: "Processes",
 }
-_FIELDS_AFTER_1_X: Final = frozenset({"keeps_running", "peers_kept_running", "pair_signals", "regained_at"})
+_FIELDS_AFTER_1_X: Final = frozenset({"keeps_running", "peers_kept_running", "pair_signals", "links_due_at"})
 """These fields are sent only if they are set, because a process of 1.x rejects them."""
 
 

@@ -20,8 +20,8 @@ from quorate.core.authority.lease import (
 from quorate.core.authority.messages import Peer, PeerObservation, RenewLease, SentinelDesiredState
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.suspension import FREEZE_TIMEOUT_S, IDLE_NODE_LEASE_GRACE_S, SuspendLimitsByGroup
-from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S, SuspicionDelay
-from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.authority.suspicion_delay import SuspicionDelay
+from quorate.core.authority.timings import DEFAULT_TIMINGS, MAX_SUSPICION_DELAY_S
 
 L, G = DEFAULT_TIMINGS.lease_s, DEFAULT_TIMINGS.ending_s
 END = 1.0 + L

@@ -164,13 +164,15 @@ def simulate(
             if result.problem:
                 failures.append(result)
                 command = replay_command(result.seed, kind=kind or "", broken_rule=broken_rule or "")
-                echo(f"seed {result.seed}: {result.problem}\n  → see every step: {command}", err=True)
+                echo(f"seed {result.seed}: {result.problem}", err=True)
+                echo(f"  → see every step: {command}", err=True)
             echo_progress(f"{done} of {seeds} seeds, {len(failures)} failed")
     _print(seeds, counts, failures, virtual_s, real_s, as_json=as_json)
     rare_branches = [branch for branch in BRANCHES if counts[branch] * 1000 < MIN_BRANCH_USES * seeds]
     if not kind and seeds >= MIN_SEEDS and rare_branches:
         names = ", ".join(f"{name} (rule {rule})" for rule, name in rare_branches)
-        echo(f"too rarely used: {names}\n  → change how often each fault occurs, in simulator/profiles.py", err=True)
+        echo(f"too rarely used: {names}", err=True)
+        echo("  → change how often each fault occurs, in simulator/profiles.py", err=True)
     sys.exit(1 if failures or (not kind and seeds >= MIN_SEEDS and rare_branches) else 0)
 
 

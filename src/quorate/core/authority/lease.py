@@ -21,7 +21,13 @@ from typing import Final
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease, SentinelDesiredState
 from quorate.core.authority.suspension import SuspendLimitsByGroup, Suspension
-from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, LeaseTimes, Timings
+from quorate.core.authority.timings import (
+    FREEZE_DEADLINE_FRACTION,
+    KILL_DEADLINE_FRACTION,
+    MAX_SUSPICION_DELAY_S,
+    LeaseTimes,
+    Timings,
+)
 
 LEASE_EXPIRED_REASON: Final = "the lease expired"
 
@@ -112,7 +118,7 @@ class LeaseState:
     ending_s: float
     kept_until: float = 0.0
     lapsed_at: float = 0.0
-    regained_at: float = 0.0
+    links_due_at: float = 0.0
 
 
 PHASES_WITH_RESOURCES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
@@ -140,8 +146,8 @@ class Lease:
         self.suspension: Suspension | None = None
         self.lapsed_at = 0.0
         """When a lease last expired."""
-        self.regained_at = 0.0
-        """When this node last got a lease after an expiry."""
+        self.links_due_at = 0.0
+        """Until when other nodes may still return from an outage (design §4, rule 16), for a daemon that starts."""
         self.ended = ""
         """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
         nodes take over its groups without waiting (design §4, rule 10)."""
@@ -286,7 +292,7 @@ class Lease:
             ending_s=self.ending_s,
             kept_until=self.kept_until,
             lapsed_at=self.lapsed_at,
-            regained_at=self.regained_at,
+            links_due_at=self.links_due_at,
         )
 
     def restore(self, state: LeaseState) -> None:
@@ -294,7 +300,7 @@ class Lease:
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch, self.kept_until = state.ended, state.released_epoch, state.kept_until
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
-        self.lapsed_at, self.regained_at = state.lapsed_at, state.regained_at
+        self.lapsed_at, self.links_due_at = state.lapsed_at, state.links_due_at
         self._calculated_for = None
 
     # ---------------------------------------------------------------- events
@@ -482,8 +488,8 @@ class Lease:
         resumes = self.suspension is not None
         if resumes and not self._may_resume(until, now):
             return ()
-        if self.lapsed_at > 0.0 and self.lease_until <= now:
-            self.regained_at = now
+        if self.lapsed_at == self.lease_until > 0.0:
+            self.links_due_at = max(self.links_due_at, now + min(now - self.lapsed_at, MAX_SUSPICION_DELAY_S))
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
         return (self._publish(), ThawGroups(until)) if resumes else (self._publish(),)
 

@@ -215,8 +215,8 @@ class SentinelReport:
     """The reachable nodes that run their groups without a lease."""
     pair_signals: tuple[tuple[int, str], ...] = ()
     """Each reachable node that has a `Heartbeat.pair_signal`, with that signal."""
-    regained_at: float = 0.0
-    """When this node last got a lease after an expiry; 0.0 if that has never happened."""
+    links_due_at: float = 0.0
+    """Until when other nodes may still return from an outage (design §4, rule 16); 0.0 if no lease has expired."""
 
     @property
     def runs_without_lease(self) -> bool:

@@ -11,9 +11,8 @@ from typing import Final
 
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import StepContext, peer_of, power_off_attestation_of
+from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 
-MAX_SUSPICION_DELAY_S: Final = 10.0
-"""The maximum time that a node waits for another one after a network outage, in seconds."""
 NEW_MEMBER_GRACE_PERIOD_S: Final = 5.0
 """The time within which a healthy node reads its own admission, in seconds."""
 SUSPENDED_PEER_TIMEOUT_FACTOR: Final = 2
@@ -36,7 +35,7 @@ class SuspicionDelay:
         self._missed: dict[int, str] = {}
         """Boot id of each node that has been unreachable since this node's lease expired."""
         self._paused = False
-        self._is_first_report = True
+        self._has_seen_report = self._has_seen_view = False
         self._until: dict[Peer, float] = {}
         """End of each peer's grace period. The entry stays until the peer recovers, so it gets only one."""
         self._suspended_since: dict[Peer, float] = {}
@@ -47,6 +46,9 @@ class SuspicionDelay:
     def unreachable_peers(self, context: StepContext) -> frozenset[Peer]:
         """Return the monitored peers to treat as unreachable now. Call this in every membership step."""
         report, now = context.report, context.now
+        if not self._has_seen_view and now < report.links_due_at and any(not one.silent for one in report.heard):
+            self._wait_for_all(context, report.links_due_at)  # the previous daemon has seen the first links return
+        self._has_seen_view = True
         self._track_lease_expiry(context)
         suspended = [one.peer for one in report.heard if one.suspended and not one.silent]
         coordinator = context.view.coordinator
@@ -101,32 +103,33 @@ class SuspicionDelay:
         # How late the ports of a switch return does not depend on the lease. So a long lease counts as the profile's.
         surplus_s = max(0.0, context.timings.lease_s - context.timings.profile_lease_s)
         lease_until, lapsed_at = report.lease_until - surplus_s, report.lapsed_at
-        is_first_report, self._is_first_report = self._is_first_report, False
         if surplus_s:
-            earlier = lapsed_at - surplus_s if is_first_report and lapsed_at else self._lapsed_at
-            lapsed_at = lease_until if 0.0 < lease_until <= report.now else earlier
+            lapsed_at = lease_until if 0.0 < lease_until <= report.now else self._lapsed_at
+        is_new_in_outage, self._has_seen_report = not self._has_seen_report and now >= lease_until, True
         if lapsed_at != self._lapsed_at:
             self._lapsed_at, self._back_at, self._missed, self._paused = lapsed_at, None, {}, False
         if not self._lapsed_at or self._paused:
             return
         newest = _latest_state_per_node(report.heard)
         if self._back_at is None:
-            # A new daemon does not know which links have returned before it started.
-            self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent or is_first_report}
+            # A new daemon does not know which links have returned during the outage.
+            self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent or is_new_in_outage}
             join_request = context.view.joins.get(context.node)
             if now >= lease_until and (join_request is None or join_request.record.incarnation != context.incarnation):
                 return
-            self._back_at = report.regained_at if is_first_report and report.regained_at > lapsed_at else now
+            self._back_at = now
         # The store can respond a moment before the first heartbeat arrives.
-        if now - self._back_at > context.timings.suspicion_s and not is_first_report:
+        if now - self._back_at > context.timings.suspicion_s:
             return
         if any(not one.silent and self._missed.get(one.peer.node) == one.boot_id for one in newest):
             self._paused = True
-            until = self._back_at + min(self._back_at - self._lapsed_at, MAX_SUSPICION_DELAY_S)
-            for node, known in context.view.up().items():
-                if node != context.node:
-                    self._until.setdefault(peer_of(known.record), until)
-            context.log_rule(16, "wait for the other nodes", context.node)
+            self._wait_for_all(context, self._back_at + min(self._back_at - self._lapsed_at, MAX_SUSPICION_DELAY_S))
+
+    def _wait_for_all(self, context: StepContext, until: float) -> None:
+        for node, known in context.view.up().items():
+            if node != context.node:
+                self._until.setdefault(peer_of(known.record), until)
+        context.log_rule(16, "wait for the other nodes", context.node)
 
     @staticmethod
     def _may_still_resume(peer: Peer, context: StepContext) -> bool:

@@ -12,6 +12,8 @@ from typing import NamedTuple
 
 MAX_CLOCK_DRIFT = 0.01
 """Maximum relative clock drift that the lease protocol tolerates (ρ in design §4)."""
+MAX_SUSPICION_DELAY_S = 10.0
+"""The maximum time that a node waits for another one after a network outage, in seconds."""
 FREEZE_DEADLINE_FRACTION = 0.25
 """Fraction of the self-fencing time in which resource hosts may be frozen. Later, they stop resources."""
 KILL_DEADLINE_FRACTION = 0.75

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 from quorate.core.failover.decision import DecisionResult, build_run_assignment, result_from_assignment
 from quorate.core.failover.on_hold import hold_or_preempt
 from quorate.core.fencing.required_proof import required_proof_level

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 from quorate.core.failover.failover_limits import failover_limit, failovers_since_reset
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.fencing.targets import active_power_off_test

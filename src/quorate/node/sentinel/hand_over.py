@@ -28,7 +28,7 @@ MAX_PASSED_SOCKETS: Final = 250
 The peers of any further sockets reconnect and report everything again."""
 STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
-_LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "regained_at")
+_LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "links_due_at")
 
 ConfigMessage = channel.SetPeerAddresses | channel.SetHeartbeatTimings | SuspendLimits
 """The messages that the daemon sends only when their content changes."""

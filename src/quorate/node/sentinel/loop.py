@@ -497,7 +497,7 @@ class SentinelLoop:
                 watchdog_s=self.watchdog_s,
                 order=lease.order if with_order else None,
                 lapsed_at=lease.lapsed_at,
-                regained_at=lease.regained_at,
+                links_due_at=lease.links_due_at,
                 stalled_at=self._stall[0],
                 stalled_s=self._stall[1],
                 suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),

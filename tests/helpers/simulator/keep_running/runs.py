@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 from quorate.core.fencing.schedule import FENCE_RETRY_INTERVAL_S
 from quorate.model import keys
 from quorate.model.base import replace

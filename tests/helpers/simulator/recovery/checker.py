@@ -17,7 +17,7 @@ from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.status import cluster_status
 from quorate.core.alerts.cluster_alerts import GROUP_START_ALERT_DELAY_S, AlertTracker
-from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.monitoring.alerts import Alert
