@@ -1,28 +1,23 @@
-"""Attacks on the replication of real Redis servers, new keys, and the change from the replication of release 2."""
+"""Attacks on the replication of real Redis servers, and new keys."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
 import os
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 
 import pytest
-from in_soak import variant
-from promises import check_nothing_lost
 from real_nodes.redis_replicas import (
     KEY,
-    NAME,
     PORT,
     SECRETS,
     TIMEOUT_S,
     administer,
     ask,
     at,
-    follows,
     give_keys,
     order_of,
     promote,
@@ -31,9 +26,8 @@ from real_nodes.redis_replicas import (
 )
 
 from quorate.resource_host.facilities.derived_ca import DerivedCa
-from quorate.resources.redis import tls_migration
 from quorate.resources.redis.resource import Redis
-from quorate.resources.redis.server import EXIT_NO_TLS_SUPPORT, TLS_ONLY_MARKER_FILE
+from quorate.resources.redis.server import EXIT_NO_TLS_SUPPORT
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, World
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -222,90 +216,18 @@ async def test_new_keys_need_no_restart_and_cut_off_a_replica_with_old_keys(
     assert await ask(3, "GET", "count") != await ask(1, "GET", "count")
 
 
-@contextlib.asynccontextmanager
-async def older_server(replica: Redis, *options: str) -> AsyncIterator[None]:
-    """Run the data of a replica as release 2 does: without TLS, and with one password for everything."""
-    own = replica._server.settings
-    Path(own.data_directory, TLS_ONLY_MARKER_FILE).unlink(missing_ok=True)  # noqa: ASYNC240 - it is in memory
-    words = ("--port", str(PORT), "--bind", *own.listen_addresses, "--dir", own.data_directory, "--appendonly", "yes")
-    words += ("--requirepass", SECRETS["password"], "--masterauth", SECRETS["password"], "--save", "")
-    words += ("--replica-announce-ip", replica.context.node, "--repl-diskless-sync-delay", "0")
-    server = await asyncio.create_subprocess_exec(f"{NAME}-server", *words, *options, user="redis")
-
-    async def answers() -> bool:
-        return await ask(int(replica.context.node[1:]), "PING") == "PONG"
-
-    try:
-        await until(answers)
-        yield
-    finally:
-        server.terminate()  # a primary waits for its replicas
-        await server.wait()
-
-
-async def write_always(confirmed: list[str]) -> None:
-    """Add numbers to a set on the node that accepts them."""
-    for number in map(str, itertools.count()):
-        for node in (1, 2):
-            if await ask(node, "SADD", "numbers", number) == "1":
-                confirmed.append(number)
-        await asyncio.sleep(0.02)
-
-
 @pytest.mark.needs("redis")
-@variant
+@pytest.mark.slow
 @pytest.mark.root
-async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
-    replicas: tuple[Redis, Redis, Redis], monkeypatch: pytest.MonkeyPatch
+async def test_replica_sends_no_password_in_clear_if_the_port_for_tls_is_blocked(
+    replicas: tuple[Redis, Redis, Redis],
 ) -> None:
-    first, second, third = replicas
+    """With data that Quorate had not created itself, a replica once fell back to the port of the clients."""
+    first, second, _ = replicas
     await first.create()
     await promote(first, 1)
-    older = await first._server.state()
-    assert older is not None
-    *command, code = older.store_command()
-    without_mark = (*command, code.replace("secured:1", ""))  # no data of release 2 have this mark
-    await first._server.send(*without_mark)
-    for replica in (second, third):
-        await replica.rebuild(at(1))
-        await replica.offline()
-        Path(replica._server.settings.data_directory, TLS_ONLY_MARKER_FILE).unlink()  # noqa: ASYNC240
-    await first.offline()
-    confirmed = list[str]()
-    writer = asyncio.create_task(write_always(confirmed))
-    try:
-        async with older_server(third, "--replicaof", at(1).address, str(PORT)):
-            async with older_server(first):
-                await ask(1, *without_mark)  # the stop has written the mark again
-                await arrives(1, 3)
-                await second.stand_by(at(1))
-                await arrives(1, 2, second)
-                assert "not encrypted" in second.problem()
-            await promote(second, 2)
-            await first.stand_by(at(2))
-            await ask(3, "REPLICAOF", at(2).address, str(PORT))
-            for node in (1, 3):
-                await arrives(2, node, first, second)
-            monkeypatch.setattr(tls_migration, "PLAINTEXT_GRACE_PERIOD_S", 0.0)
-            await order_of(second)
-            assert (first.problem(), "not encrypted" in second.problem()) == ("", True)
-        await third.stand_by(at(2))
-
-        async def all_are_secured() -> bool:
-            return all(replica._server.is_secured for replica in replicas)
-
-        await until(all_are_secured, *replicas)
-        assert [replica.problem() for replica in replicas] == ["", "", ""]
-        assert "NOPERM" in await ask(2, "REPLCONF", "ip-address", "n3")
-        await follows(second, "n3")
-        await second.offline()
-    finally:
-        writer.cancel()
-        await asyncio.wait({writer})
-    await promote(third, 3)
-    assert len(confirmed) > 10
-    check_nothing_lost(set(confirmed) - set((await ask(3, "SMEMBERS", "numbers")).split()))
-
+    await second.rebuild(at(1))
+    await second.offline()
     heard = bytearray()
     async with stranger(impostor(heard), PORT):
         with pytest.raises(ResourceFailed, match=f"{TLS_PORT}: Connection refused"):

@@ -67,7 +67,6 @@ CASES = {
         script(redis.WRITE_DATASET_ID_SCRIPT, ".", "a"),
         f"grep a {REDIS_DATASET_ID_FILE}",
     ),
-    "mark of a secured Redis": ("", script(redis.MARK_TLS_ONLY_SCRIPT, "."), f"test -e {redis.TLS_ONLY_MARKER_FILE}"),
 }
 
 

@@ -46,13 +46,10 @@ def password_rules(*passwords: str) -> tuple[str, ...]:
     return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
 
 
-def acl_lines(
-    clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
-) -> list[str]:
+def acl_lines(clients: str, cluster: str, replicas: tuple[str, ...], *, client_functions: bool) -> list[str]:
     """Return the redis.conf lines that define the ACL users. The positional arguments are passwords."""
-    allowed = (*ALLOWED_ADMIN_COMMANDS, *(REPLICATION_COMMANDS if clients_replicate else ()))
     denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_WRITE_COMMANDS))
-    exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
+    exceptions = (*(f"+{command}" for command in ALLOWED_ADMIN_COMMANDS), *(f"-{command}" for command in denied))
     users = {
         "default": (*password_rules(clients), "~* &* +@all -@admin", *exceptions),
         QUORATE_ACL_USER: (*password_rules(cluster), "~* &* +@all"),

@@ -25,7 +25,6 @@ from quorate.resources.readiness import check_connections
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, redis_port_checker
 from quorate.resources.redis.state import RedisState
-from quorate.resources.redis.tls_migration import TlsMigration
 from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.connection_errors import connection_failure
 from quorate.runtime.overriding import override
@@ -59,7 +58,6 @@ class Redis(ReplicatedType):
     async def open(self) -> None:
         """Create the helpers that manage this replica, without starting Redis."""
         self._server = Server(self.context, self.read_settings(Settings), self._on_exit)
-        self._tls_migration = TlsMigration(self._server)
         self._access_problem = ""
         self._is_primary = self._is_standby = False
         self._followed: Replica | None = None
@@ -84,8 +82,6 @@ class Redis(ReplicatedType):
         if settings.take_over and not await self.has_data():
             raise no_data_error(settings.data_directory)
         await self._start()
-        with _command_errors_as_failure():
-            await self._server.require_tls_replication()  # no release 2 replica can have these data yet
         state = await self._server.state()
         if state is None:
             state = RedisState(data=secrets.token_hex(16))
@@ -110,9 +106,7 @@ class Redis(ReplicatedType):
     async def _data_id_of(self, primary: Replica) -> str:
         await self._check_access(None)
         with _command_errors_as_failure():
-            state = await self._server.state_at(
-                primary.address, plaintext=await self._tls_migration.needs_plaintext(primary.address)
-            )
+            state = await self._server.state_at(primary.address)
         if state is None:
             raise ResourceFailed("the primary does not say which data it has")
         return state.data
@@ -173,9 +167,8 @@ class Redis(ReplicatedType):
         return ReplicaDetails(stall=f"it cannot reach the primary on {primary.node}: {failure}")
 
     async def _send_primary(self, primary: Replica | None) -> None:
-        plain = primary is not None and await self._tls_migration.needs_plaintext(primary.address)
         with _command_errors_as_failure():
-            await self._server.follow(primary.address if primary is not None else None, plaintext=plain)
+            await self._server.follow(primary.address if primary is not None else None)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
         """Return False if the standby's link to the primary is down. If `state` is None, ask Redis with INFO."""
@@ -188,20 +181,12 @@ class Redis(ReplicatedType):
         return "master_link_status:up" in info or "master_sync_in_progress:1" in info
 
     async def _check_access(self, state: RedisState | None) -> None:
-        """Renew Redis's credentials, and move replication to TLS if needed. Save any error for the status report."""
+        """Note a working link, and renew Redis's credentials. Save any error for the status report."""
         server, primary = self._server, self._followed
         if primary is not None and await self._is_connected(state):
             self._connected_s = unfrozen_time_s()
         try:
             await server.renew_credentials()
-            if self._is_primary:
-                await self._tls_migration.check_primary()
-            elif primary is not None and not server.is_secured:
-                if state is not None and state.is_secured:
-                    await server.require_tls_replication()
-                    await self._send_primary(primary)
-                elif server.follows_plaintext or state is None or not (state.is_synchronized or state.is_resyncing):
-                    await self._send_primary(primary)  # Redis ignores it if nothing has changed
         except (CommandFailed, ResourceProblem) as problem:
             self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"
         else:
@@ -259,17 +244,12 @@ class Redis(ReplicatedType):
 
     @override
     def problem(self) -> str:
-        """Return a warning if the server does not report its state or replicates insecurely, or else ""."""
+        """Return a warning if the server does not report its state, or has a problem with certificates, or else ""."""
         server = self._server
         if not (self._is_primary or self._is_standby):
             return ""
         if server.refusal:
             return f"Redis does not say what it has: {server.refusal}" if "LOADING" not in server.refusal else ""
-        if self._tls_migration.plaintext_replicas if self._is_primary else server.follows_plaintext:
-            return (
-                "the replication is not encrypted; restart the nodes that still run Redis under an older version of "
-                f"Quorate, and open TCP port {server.settings.tls_port} between all nodes"
-            )
         return self._access_problem or server.certificate_warning
 
     async def _restart_standby(self) -> None:
@@ -284,12 +264,12 @@ class Redis(ReplicatedType):
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
-        marked, is_secured = self._marked, self._server.is_secured
-        written = replace(marked, mark=marked.mark + 1, is_secured=is_secured)
+        marked = self._marked
+        written = replace(marked, mark=marked.mark + 1)
         if state.is_lost or state.stamp != marked.stamp:
             self.context.log("restoring the function quorate_state, which the cluster needs", level="warning")
             await self._store(written)
-        elif (state.changes, state.is_secured) == (marked.changes, is_secured):
+        elif state.changes == marked.changes:
             return state
         else:
             try:
@@ -322,7 +302,6 @@ class Redis(ReplicatedType):
             raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_directory}")
         await self._send("REPLICAOF", "NO", "ONE")
         self._is_primary, self._is_standby = True, False
-        self._tls_migration.restart_grace_period()
         # The marks of a generation must increase, even if the state was lost before a restart.
         mark = max((state.mark, *promotion.reached[1:2]))
         written = replace(state, generation=promotion.generation, mark=mark + 1)
@@ -384,7 +363,7 @@ class Redis(ReplicatedType):
 
     async def _store(self, state: RedisState) -> None:
         try:
-            await self._server.store(replace(state, is_secured=self._server.is_secured))
+            await self._server.store(state)
         except CommandFailed as problem:
             raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
 

@@ -14,7 +14,6 @@ from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.resources.redis.access import (
     QUORATE_ACL_USER,
     REPLICA_ACL_USER,
-    REPLICATION_COMMANDS,
     CredentialFiles,
     acl_lines,
     password_rules,
@@ -47,23 +46,16 @@ SCRIPT_KILL_ATTEMPTS: Final = 10
 DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET_FILE: Final = "quorate.socket"
-TLS_ONLY_MARKER_FILE: Final = "quorate.secured"
 FUNCTION_MISSING_ERROR: Final = "Function not found"
 """Part of the error that Redis returns if the function `quorate_state`, which identifies the dataset, is missing."""
 FUNCTION_REPLACED_ERROR: Final = "script with write flag"
 """Part of the error that Redis returns if a client has replaced the cluster's function with one that may write."""
 WRITE_DATASET_ID_SCRIPT: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
-MARK_TLS_ONLY_SCRIPT: Final = read_script(__file__, "note-secured", SECURED=TLS_ONLY_MARKER_FILE)
 
 WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
-EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT, EXIT_PLAINTEXT_ALLOWED = 3, 4, 5
+EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT = 3, 4
 PRESTART_SCRIPT: Final = read_script(
-    __file__,
-    "prepare",
-    NO_TLS=EXIT_NO_TLS_SUPPORT,
-    SECURED=TLS_ONLY_MARKER_FILE,
-    FOREIGN_FILES=EXIT_UNRELATED_FILES,
-    NOT_SECURED=EXIT_PLAINTEXT_ALLOWED,
+    __file__, "prepare", NO_TLS=EXIT_NO_TLS_SUPPORT, FOREIGN_FILES=EXIT_UNRELATED_FILES
 )
 START_SCRIPT: Final = read_script(__file__, "start")
 LOG_FILTER_SED_SCRIPT: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
@@ -85,11 +77,6 @@ class Server:
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self._started_with = ""
         """The password that the running server expects. The property may already have a new one."""
-        self.is_secured = True
-        """False if the running server may still replicate without TLS, for servers that an older Quorate has
-        started."""
-        self.follows_plaintext = False
-        """True if the running server follows its primary without TLS."""
         self.files = CredentialFiles(context.resource_id)
         self._own_password = ""
         self._credentials: Credentials | None = None
@@ -154,7 +141,7 @@ class Server:
             )
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
         self._known, self._written_identity = None, ""
-        self.is_secured, self.follows_plaintext = await self._prepare(), False
+        await self._prepare()
         self._credentials = credentials = await self._current_credentials()
         self._certificate = await self._usable_certificate()
         await self.files.write(self.settings.user, credentials, self._own_password, self._certificate)
@@ -175,8 +162,8 @@ class Server:
         fault = await self._ports.listen_error(self._sandbox) if self._sandbox is not None else ""
         return fault and f"Redis {fault}"
 
-    async def _prepare(self) -> bool:
-        """Check Redis's TLS support and data directory before a start. Return True if replication must use TLS."""
+    async def _prepare(self) -> None:
+        """Check Redis's TLS support and data directory before a start."""
         result = await self._call(shell_command(PRESTART_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
@@ -190,9 +177,8 @@ class Server:
                 "start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_directory to an empty directory"
             )
-        if result.exit_code not in {0, EXIT_PLAINTEXT_ALLOWED}:
+        if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.error}")
-        return result.exit_code == 0
 
     async def _wait_until_ready(self) -> None:
         interval_s = MIN_START_POLL_INTERVAL_S
@@ -215,7 +201,6 @@ class Server:
             self._started_with,
             self._own_password,
             credentials.passwords,
-            clients_replicate=not self.is_secured,
             client_functions=own.client_functions,
         )
         lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-replication yes"]
@@ -271,68 +256,23 @@ class Server:
         await self.send("CONFIG", "SET", "tls-cert-file", self.files.server_file)  # Redis reloads all its TLS files
         await self.send("CONFIG", "SET", "tls-auth-clients", _client_authentication(certificate))
         await self.send("ACL", "SETUSER", REPLICA_ACL_USER, *password_rules(*current.passwords))
-        if not self.follows_plaintext:
-            await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
+        await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
         if not set(previous.issuers) <= set(current.issuers):
             # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
             await self.send("CLIENT", "KILL", "USER", REPLICA_ACL_USER)
             await self.send("CLIENT", "KILL", "TYPE", "master")
         self._credentials, self._certificate = current, certificate
 
-    async def require_tls_replication(self) -> None:
-        """Permanently disable replication without TLS, which exposes the password. May raise CommandFailed."""
-        if self.is_secured:
-            return
-        if self.follows_plaintext:
-            await self.follow(None)
-        await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION_COMMANDS))
-        await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        result = await self._call(shell_command(MARK_TLS_ONLY_SCRIPT, self.settings.data_directory))
-        if result.exit_code != 0:
-            raise CommandFailed(result.text)
-        self.is_secured = True
+    async def follow(self, address: str | None) -> None:
+        """Make this server a replica of the primary at `address`. None stops replication. May raise CommandFailed."""
+        await self.send("REPLICAOF", *((address, str(self.settings.tls_port)) if address else DUMMY_PRIMARY_ADDRESS))
 
-    async def follow(self, address: str | None, *, plaintext: bool = False) -> None:
-        """Make this server a replica of the primary at `address`. None stops replication. May raise CommandFailed.
-
-        Set `plaintext` to connect without TLS, which a primary started by an older Quorate version requires.
-        """
+    async def state_at(self, address: str) -> RedisState | None:
+        """Query the replication state of a remote Redis over TLS. May raise CommandFailed."""
         assert self._credentials is not None
-        if plaintext != self.follows_plaintext:
-            await self.send(
-                "REPLICAOF", *DUMMY_PRIMARY_ADDRESS
-            )  # so that no connection uses one mode's password in the other mode
-            options = (
-                "tls-replication",
-                "no" if plaintext else "yes",
-                "masteruser",
-                "" if plaintext else REPLICA_ACL_USER,
-            )
-            password = self._started_with if plaintext else self._credentials.passwords[0]
-            await self.send("CONFIG", "SET", *options, "masterauth", secret=password)
-            self.follows_plaintext = plaintext
-        port = self.settings.port if plaintext else self.settings.tls_port
-        await self.send("REPLICAOF", *((address, str(port)) if address else DUMMY_PRIMARY_ADDRESS))
-
-    async def state_at(self, address: str, *, plaintext: bool) -> RedisState | None:
-        """Query the replication state of a remote Redis, over TLS unless `plaintext`. May raise CommandFailed."""
-        assert self._credentials is not None
-        if plaintext:
-            options, password = ["-p", str(self.settings.port)], self._started_with
-        else:
-            options, password = (
-                ["-p", str(self.settings.tls_port), "--user", REPLICA_ACL_USER],
-                self._credentials.passwords[0],
-            )
-            options += [
-                "--tls",
-                "--cacert",
-                self.files.ca_file,
-                "--cert",
-                self.files.certificate_file,
-                "--key",
-                self.files.certificate_file,
-            ]
+        files, password = self.files, self._credentials.passwords[0]
+        options = ["-p", str(self.settings.tls_port), "--user", REPLICA_ACL_USER, "--tls", "--cacert", files.ca_file]
+        options += ["--cert", files.certificate_file, "--key", files.certificate_file]
         return parse_state(await self._run_client(("-h", address, *options, *READ_STATE_COMMAND), password))
 
     async def send(self, *command: str, secret: str = "") -> str:

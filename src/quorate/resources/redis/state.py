@@ -29,10 +29,11 @@ redis.register_function{{
   function_name = 'quorate_state',
   flags = {{'no-writes', 'allow-stale'}},
   callback = function()
-    return '{data} {generation} {mark}\\nsecured:{secured:d}\\n'
+    return '{data} {generation} {mark}\\nsecured:1\\n'
       .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')
   end
 }}"""
+"""Without `secured:1`, a replica of 1.x would also follow a primary that has no TLS."""
 _FIRST_LINE: Final = re.compile(r"([0-9a-f]{32}) ([0-9]{1,18}) ([0-9]{1,18})")
 
 
@@ -44,8 +45,6 @@ class RedisState(LocalValue, kw_only=True):
     mark: int = 0
     is_lost: bool = False
     """True if the function is missing or was replaced. The real generation and mark may then be higher."""
-    is_secured: bool = False
-    """True if the primary has recorded that all replicas use TLS (see `TlsMigration`)."""
     offset: int = 0
     """The replication offset: the bytes sent to replicas, or received from the primary, since the start."""
     replid: str = ""
@@ -78,9 +77,7 @@ class RedisState(LocalValue, kw_only=True):
 
     def store_command(self) -> tuple[str, ...]:
         """Return the `FUNCTION LOAD` command that stores the dataset id and version counters in Redis."""
-        code = LUA_LIBRARY_TEMPLATE.format(
-            data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured
-        )
+        code = LUA_LIBRARY_TEMPLATE.format(data=self.data, generation=self.generation, mark=self.mark)
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
@@ -124,7 +121,6 @@ def _parse_state(text: str) -> RedisState:
         data=data,
         generation=int(generation),
         mark=int(mark),
-        is_secured=values.get("secured") == "1",
         offset=0 if has_only_restarted else _parse_offset(values["master_repl_offset"]),
         replid=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
