@@ -32,7 +32,7 @@ INTENT_NODE = "intent/node/"
 INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
 ASSIGNMENT_WRITE_GUARD = "last-assigned"
-"""An empty record that every write of group assignments rewrites, for compare-and-swap on its revision."""
+"""An empty record that every assignment, and every start that needs capacity, rewrites for compare-and-swap."""
 STATUS = "fact/"
 KindName = Literal[
     "cluster", "quorum", "fault_domains", "node", "network", "resource_type", "check", "group", "resource", "set",

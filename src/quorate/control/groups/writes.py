@@ -7,8 +7,6 @@ or capacity rule.
 
 from __future__ import annotations
 
-from typing import Final
-
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.lookup import guard_desired_state, guard_group
 from quorate.core.placement.filters import incompatible_groups
@@ -18,14 +16,9 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, unchanged_guard
+from quorate.model.records import Guard, Put, unchanged_guard
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
-
-MAX_GUARDED_GROUPS_PER_NODE: Final = 400
-"""The maximum number of other groups on a node that a start transaction guards for its capacity check.
-
-The size of a transaction is limited, and a lack of capacity endangers no data."""
 
 
 def change_group_intent(
@@ -45,7 +38,12 @@ def change_group_intent(
     """
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
-    other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
+    other_guards = _anti_affinity_guards(view, view.groups[group].record) if verb == "online" else ()
+    other_writes: tuple[Put, ...] = ()
+    if verb == "online" and view.groups[group].record.demand:
+        # Any assignment, and any other such start, could take the same capacity. They all rewrite this key.
+        other_guards += (unchanged_guard(keys.ASSIGNMENT_WRITE_GUARD, view.last_assigned),)
+        other_writes = (Put(keys.ASSIGNMENT_WRITE_GUARD, b"{}"),)
     if instance_node(group):  # only these requests can be about a single instance
         stored = view.intent(strip_instance_suffix(group))
         others = {
@@ -59,7 +57,7 @@ def change_group_intent(
         )
     change = Transaction(
         guards=(guard_group(view, group), guard_desired_state(view, group), *other_guards),
-        writes=(put(keys.INTENT_GROUP + strip_instance_suffix(group), intent),),
+        writes=(put(keys.INTENT_GROUP + strip_instance_suffix(group), intent), *other_writes),
         result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
     return with_audit(change, change_context, verb, kind, detail)
@@ -92,28 +90,15 @@ def guard_node_intent(view: ClusterView, node: int) -> Guard:
     return unchanged_guard(f"{keys.INTENT_NODE}{node}", known)
 
 
-def _placement_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
-    """Return guards that fail a transaction if the inputs of the anti-affinity or capacity checks change."""
+def _anti_affinity_guards(view: ClusterView, spec: GroupSpec) -> tuple[Guard, ...]:
+    """Return guards that fail a transaction if the inputs of the anti-affinity check change."""
     known = view.assignments.get(spec.id)
-    if not (spec.demand or spec.anti_affinity_class_names):
+    if not spec.anti_affinity_class_names:
         return ()
-    if known is None:
-        return (unchanged_guard(keys.ASSIGNMENT + spec.id, None),)
-    placement_state = PlacementState(view)
-    others = incompatible_groups(placement_state, spec)
-    if spec.demand:
-        others += [g for g in _groups_on(view, known.record.owner) if view.groups[g].record.demand][
-            :MAX_GUARDED_GROUPS_PER_NODE
-        ]
     found = [unchanged_guard(keys.ASSIGNMENT + spec.id, known)]
+    others = incompatible_groups(PlacementState(view), spec) if known is not None else ()
     for other in dict.fromkeys(one for one in others if one != spec.id):
         assignment, intent = view.assignments.get(other), view.intents.get(other)
         found.append(unchanged_guard(keys.ASSIGNMENT + other, assignment))
         found.append(unchanged_guard(keys.INTENT_GROUP + strip_instance_suffix(other), intent))
     return tuple(found)
-
-
-def _groups_on(view: ClusterView, node: int) -> list[str]:
-    """Return the groups that the node owns or will own, whether they are online or offline."""
-    owned = (group for group, known in view.assignments.items() if node in (known.record.owner, known.record.to))
-    return [group for group in owned if group in view.groups]

@@ -12,6 +12,7 @@ from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.view.decision_time import wait_start_times
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.membership import ClusterFormationRecord
 from quorate.model.records import Put, StorePosition, WatchEvent
 from quorate.model.resources.workload import Reason
@@ -69,6 +70,22 @@ def test_group_is_not_started_while_it_is_put_beside_an_incompatible_group(step:
     cluster.group("new", online=False, **APART)
     asked = change.ChangeContext(author="ann", reason="", at="", at_s=1000.0, id="i", audit_id="a")
     both: list[CommitRequest | Command] = [decided(cluster, "new"), start_group(cluster.view, "new", asked)]
+    first, second = both[::step]
+    assert execute(cluster, first, revisions)
+    assert not execute(cluster, second, revisions)
+
+
+@pytest.mark.parametrize("step", [1, -1])
+def test_start_and_failover_cannot_both_take_the_last_capacity(step: int) -> None:
+    cluster, revisions = formed(nodes=2), dict[str, int]()
+    node = cluster.view.nodes[1].record
+    cluster.put(f"{keys.SPEC_NODE}1", replace(node, capacity={"memory": 1}))
+    for group, owner in (("stopped", 1), ("lost", 2)):
+        cluster.group(group, online=owner == 2, demand={"memory": 1})
+        cluster.assigned(owner, group)
+    cluster.member(2, up=False)
+    asked = change.ChangeContext(author="ann", reason="", at="", at_s=1000.0, id="i", audit_id="a")
+    both: list[CommitRequest | Command] = [decided(cluster, "lost"), start_group(cluster.view, "stopped", asked)]
     first, second = both[::step]
     assert execute(cluster, first, revisions)
     assert not execute(cluster, second, revisions)
