@@ -36,6 +36,8 @@ async def give(pem: str, *replicas: Redis) -> None:
         await order_of(replica)
 
 
+@pytest.mark.needs("redis")
+@pytest.mark.root
 @pytest.mark.slow
 async def test_certificate_is_set_and_renewed_while_redis_runs(tmp_path: Path) -> None:
     async def read(node: int, ca: str) -> str:
@@ -69,6 +71,8 @@ async def test_certificate_is_set_and_renewed_while_redis_runs(tmp_path: Path) -
         assert (await read(1, "second") == "value", await ask(1, "GET", "key")) == (False, "value")
 
 
+@pytest.mark.needs("redis")
+@pytest.mark.root
 @pytest.mark.slow
 def test_certificates_that_replicas_would_reject_are_named(tmp_path: Path) -> None:
     key, leaf, root = issue(tmp_path, "ca")
