@@ -10,6 +10,7 @@ pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 CAUGHT_BY = {
     Broken.TICKET_ON_DISK: 0,
+    Broken.TICKET_BEFORE_SYNC: 82,
     Broken.PAIR_WITH_ANY_TICKET: 34,
     Broken.OLD_SUCCESS: 59,
     Broken.SILENCE_IS_EVIDENCE: 0,

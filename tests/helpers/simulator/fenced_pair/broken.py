@@ -19,6 +19,7 @@ class Broken(Enum):
     """Names a broken rule. `decide` breaks those of the pure step, and `PairNode` the others."""
 
     TICKET_ON_DISK = "P1: a ticket survives a boot"
+    TICKET_BEFORE_SYNC = "P1: a node draws a ticket before both nodes vote and have all changes"
     PAIR_WITH_ANY_TICKET = "P2: a node pairs with a ticket that is bound to an older one"
     OLD_SUCCESS = "P3: a fence call also counts for a later ticket"
     SILENCE_IS_EVIDENCE = "P3: a silent peer counts as rebooted"
@@ -54,6 +55,8 @@ def decide(inputs: PairInputs, broken: Broken | None) -> PairStep | None:
 def _misread(inputs: PairInputs, broken: Broken) -> PairInputs:
     ticket = inputs.ticket
     match broken:
+        case Broken.TICKET_BEFORE_SYNC if inputs.survivor is None:
+            return replace(inputs, in_sync=True)
         case Broken.PAIR_WITH_ANY_TICKET if ticket and inputs.offer:
             return replace(inputs, offer=replace(inputs.offer, bound_to=ticket.id))
         case Broken.OLD_SUCCESS if ticket and inputs.powered_off and inputs.leaderless_s is not None:

@@ -137,7 +137,7 @@ class PairNode:
         self._raft.members[self.number] = Member(0, [FIRST], self.member.id or self.member.wiped_id)
 
     def _manage_member(self) -> Iterator[None]:
-        raft, daemon, may_start = self._raft, self.daemon, self.member.runs
+        raft, daemon, may_start, promote_at = self._raft, self.daemon, self.member.runs, 0.0
         while True:
             now, leader = self._timeline.now, raft.leader_for(self.number)
             if leader is not None and leader.state.term == leader.term and now >= self.stale_until:
@@ -156,7 +156,9 @@ class PairNode:
                 if raft.needs_new_member(self.number):
                     self.wipe_member()
                     raft.add_learner(self.number)
-                raft.promote(self.number)
+                    promote_at = now + raft.promotion_delay_s
+                if now >= promote_at:
+                    raft.promote(self.number)
             yield
 
     # ---------------------------------------------------------------- the steps

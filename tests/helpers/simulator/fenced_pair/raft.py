@@ -69,6 +69,8 @@ class Raft:
         self.is_cut = False
         self.resyncs = False
         """True if a wiped member keeps its id and replays the log, which is not safe (decision 0471)."""
+        self.promotion_delay_s = 0.0
+        """How long a new member stays a learner."""
         self.acknowledged = FIRST
         self._chance = chance
         self._ids = itertools.count(3)

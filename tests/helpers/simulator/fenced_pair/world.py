@@ -33,6 +33,7 @@ class PairWorld:
         self.timeline = timeline = Timeline(seed, 0.0)
         self.chance = chance = timeline.chance
         self.raft = Raft(chance)
+        self.raft.promotion_delay_s = 10.0 if seed % 5 == 2 else 0.0
         self.call_s = chance.uniform(0.3, 5.0)
         """How long the devices needed in their power-off test."""
         self.slow_s = self.call_s + chance.uniform(1.0, 15.0)
