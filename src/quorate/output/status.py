@@ -34,6 +34,8 @@ def status_headline(status: ClusterStatus) -> str:
 def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
     """Return cluster-wide details for `quorate status`, such as quorum and timings, as (label, value) rows."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
+    if any(one.code == "cluster_in_maintenance" for one in status.problems):
+        bound = f"none during the maintenance; afterwards {bound}"
     seen, last = status.as_of, status.backup
     names = status.store.keeps_running
     kept = names and ("all nodes" if len(names) == len(status.nodes) else join_names(names))

@@ -36,7 +36,8 @@ CLUSTER_PROPERTIES: Final = (
         UINT32_MAX,
         "s"),
     cluster_property("without_majority", "",
-        "what a node does with its groups when it loses the majority; keep_running needs tested fence devices"),
+        "what a node does with its groups when it loses the majority; keep_running needs tested fence devices, and "
+        "a fenced pair always keeps running"),
     cluster_property("expulsion_limit", "", "nodes that may be declared down within expulsion_period_s; 0: no limit",
         0, 64),
     cluster_property("expulsion_period_s", "", "period in which nodes that were declared down are counted", 10, 86_400,
