@@ -290,6 +290,10 @@ def test_second_name_of_a_disk_is_refused_by_each_command(
     through, file = ("--endpoint", f"https://127.0.0.1:{nodes.first.port}"), tmp_path / "cluster.yaml"
     shop = "{type: file_system, properties: {device: UUID=1, mount_point: /b}}"
     file.write_text(f"groups: {{web: {{resources: {{shop: {shop}}}}}}}")
+    both = tmp_path / "both.yaml"
+    first = "first: {type: file_system, properties: {device: /dev/sdb, mount_point: /a}}"
+    both.write_text(f"groups: {{web: {{resources: {{{first}, shop: {shop}}}}}}}")
+    assert "which belongs to resource web/first" in nodes.line.run("apply", "-f", str(both), *through, status=2)
     disk = ("--group", "web", "--type", "file_system")
     nodes.line.run("resource", "create", "first", *disk, "device=/dev/sdb", "mount_point=/a", *through)
     nodes.line.run("resource", "create", "second", *disk, "device=/dev/sdc", "mount_point=/c", *through)

@@ -10,8 +10,8 @@ from typing import Final
 from quorate.api.call import ApiCall, Command
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.handlers.preflight_handlers import (
+    PropertyChecks,
     check_disks,
-    check_properties,
     check_systemd_unit,
     find_already_running,
 )
@@ -96,6 +96,7 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
         view = freeze_context(context).view
         violations = await in_thread(validate_resource_properties, view, wanted, context.types)
         entries = ((g, n, e) for g, group in wanted.groups.items() for n, e in group.resources.items())
+        checks = PropertyChecks(call)
         for group_name, own, entry in entries:
             if (name := full_name(group_name, own)) in violations:
                 new = ResourcePreflightRequest(type=entry.type, possible_owners=entry.possible_owners)
@@ -104,7 +105,7 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
                 values = {**dict.fromkeys(current.properties if current is not None else ()), **entry.properties}
                 violations[name] = [
                     *await check_systemd_unit(call, new, violations[name]),
-                    *await check_properties(call, entry.type, values, current),
+                    *await checks.run(name, entry.type, values, current),
                     *(() if current else await check_disks(call, replace(new, properties=entry.properties))),
                 ]
     agents = {str(device.settings.get("agent")) for device in wanted.fence_devices.values()}

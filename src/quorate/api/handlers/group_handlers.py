@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from quorate.api.call import ApiCall, changed_object, single_change_handler, to_response, until_committed
 from quorate.api.handlers.preflight_handlers import (
+    PropertyChecks,
     check_disks,
-    check_properties,
     check_systemd_unit,
     find_already_running,
 )
@@ -150,7 +150,7 @@ async def create_resource(call: ApiCall[NewResource]) -> ChangeResponse:
             resource_definition.validate_type_properties, types, new.name, new.type, new.properties, None, new.secrets
         )
         violations = await check_systemd_unit(call, preflight_request(new), violations)
-        violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
+        violations = [*violations, *await PropertyChecks(call).run(new.name, new.type, new.properties, None)]
         violations = [*violations, *await check_disks(call, preflight_request(new))]
     running = await find_already_running(call, preflight_request(new))
     return await call.run_change(
@@ -171,7 +171,7 @@ async def change_resource(call: ApiCall[ResourceChange]) -> ChangeResponse:
             resource_definition.validate_type_properties,
             *(call.context.types, current.name, current.type, call.body.properties, current, call.body.secrets),
         )
-        violations += await check_properties(call, current.type, call.body.properties, current)
+        violations += await PropertyChecks(call).run(current.name, current.type, call.body.properties, current)
     check_before = health_check_digest(current) if current is not None else ""
     response = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
@@ -194,8 +194,9 @@ async def set_properties(call: ApiCall[SetPropertiesRequest]) -> ChangeResponse:
         violations = await in_thread(
             several.validate_resource_properties, call.context.view, call.context.types, call.body
         )
+        checks = PropertyChecks(call)
         for name, spec, given in several.resource_property_changes(call.context.view, call.context.types, call.body):
-            violations[name] = [*violations.get(name, ()), *await check_properties(call, spec.type, given, spec)]
+            violations[name] = [*violations.get(name, ()), *await checks.run(name, spec.type, given, spec)]
     return await call.run_change(
         lambda view, change_context: several.set_properties(view, call.body, change_context, violations=violations)
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from quorate.api.call import ApiCall
@@ -11,7 +12,7 @@ from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.already_running import RunningProbeResult
 from quorate.control.groups.property_preflight import preflight_problems, properties_for_preflight
 from quorate.control.queries import resource_preflight as checks
-from quorate.control.rules.disk_conflicts import same_disk_problems, same_disk_request
+from quorate.control.rules.disk_conflicts import DiskComparison
 from quorate.control.rules.replicated_disks import disks_by_device
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.reasons import node_name
@@ -46,27 +47,38 @@ async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePref
     return checks.merge_preflight_results(context, request, preflight, await _query_nodes(call, preflight, nodes))
 
 
-async def check_properties(
-    call: ApiCall[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
-) -> list[Problem]:
-    """Have a resource's possible owners test its new property values, if its type requires that or they name a disk."""
-    view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
-    if (
-        manifest is None
-        or not (manifest.tries_values or manifest.resource_class is ResourceClass.STORAGE)
-        or (values := properties_for_preflight(manifest, given, current)) is None
-    ):
-        return []
-    preflight = PreflightRequest(type=manifest.name, stored_properties=values)
-    owners = possible_owner_nodes(view, current) if current is not None else sorted(view.nodes)
-    nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
-    problems = list[Problem]()
-    if (disks := same_disk_request(view, call.context.types, preflight, current)) is not None:
-        problems += same_disk_problems(view, call.context.types, await _query_nodes(call, disks, nodes))
-    if manifest.tries_values:
-        responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
-        problems += preflight_problems(view, manifest, responses, is_new=current is None)
-    return problems
+class PropertyChecks:
+    """Has the possible owners test the new property values of the resources in one change."""
+
+    def __init__(self, call: ApiCall[Any]) -> None:
+        self._call = call
+
+    @cached_property
+    def _disks(self) -> DiskComparison:
+        return DiskComparison(self._call.context.view, self._call.context.types)
+
+    async def run(
+        self, name: str, type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
+    ) -> list[Problem]:
+        """Return the problems of one resource, if its type tests its values or they name a disk."""
+        call = self._call
+        view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
+        if (
+            manifest is None
+            or not (manifest.tries_values or manifest.resource_class is ResourceClass.STORAGE)
+            or (values := properties_for_preflight(manifest, given, current)) is None
+        ):
+            return []
+        preflight = PreflightRequest(type=manifest.name, stored_properties=values)
+        owners = possible_owner_nodes(view, current) if current is not None else sorted(view.nodes)
+        nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
+        problems = list[Problem]()
+        if (disks := self._disks.add(name, preflight, current, owners)) is not None:
+            problems += self._disks.problems(await _query_nodes(call, disks, nodes))
+        if manifest.tries_values:
+            responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
+            problems += preflight_problems(view, manifest, responses, is_new=current is None)
+        return problems
 
 
 async def check_disks(call: ApiCall[Any], new: ResourcePreflightRequest) -> list[Problem]:

@@ -6,7 +6,7 @@ before each start (`node.tasks.resources.disk_claims`).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.rules.base import Plan
@@ -45,44 +45,47 @@ def disk_in_use_problems(
     ]
 
 
-def same_disk_request(
-    view: ClusterView, types: TypeCatalogue, new: PreflightRequest, current: ResourceSpec | None
-) -> PreflightRequest | None:
-    """Return the request to compare a resource's new disks with those in use. None if there is nothing to compare."""
-    kept = set(_disks(types, current).values() if current is not None else ())
-    own = {name: disk for name, disk in _disks(types, new).items() if disk not in kept}
-    others = _disk_users(view, types).keys() - kept - set(own.values())
-    return replace(new, stored_properties=own, other_disks=tuple(sorted(others))) if own and others else None
+class DiskComparison:
+    """Compares the new disks of one change with the disks in use, and with each other."""
 
+    def __init__(self, view: ClusterView, types: TypeCatalogue) -> None:
+        self._view, self._types = view, types
+        self._users: dict[str, tuple[str, Collection[int]]] = {
+            disk: (f"resource {view.full_name(known.record)}", possible_owner_nodes(view, known.record))
+            for known in view.stored_resources.values()
+            for disk in _disks(types, known.record).values()
+        }
+        """Who names each disk, and on which nodes. Elsewhere, the name can mean another disk."""
+        if view.quorum_spec.kind == "block_device":
+            self._users[view.quorum_spec.path] = "the quorum", view.nodes
 
-def same_disk_problems(
-    view: ClusterView, types: TypeCatalogue, responses: Mapping[int, PreflightResult | None]
-) -> list[Problem]:
-    """Return an error for each property that names a disk in use. `responses` are those to `same_disk_request`."""
-    users, found = _disk_users(view, types), dict[str, Problem]()
-    for node, response in responses.items():
-        for check in response.checks if response is not None else ():
-            if check.code != SAME_DISK_CHECK_CODE or check.reason not in users:
-                continue
-            user = users[check.reason]
-            if user is None or node in possible_owner_nodes(view, user):  # elsewhere, its name can mean another disk
-                problem = error(
-                    "disk_has_other_name",
-                    where=f"properties.{check.property}",
-                    override="--ignore-agent",
-                    node=node_name(view, node),
-                    other=check.reason,
-                    user=f"resource {view.full_name(user)}" if user is not None else "the quorum",
-                )
-                found.setdefault(check.property, problem)
-    return list(found.values())
+    def add(
+        self, name: str, new: PreflightRequest, current: ResourceSpec | None, owners: Collection[int]
+    ) -> PreflightRequest | None:
+        """Add the new disks of a resource. Return the request to compare them, or None if nothing can conflict."""
+        kept = set(_disks(self._types, current).values() if current is not None else ())
+        own = {key: disk for key, disk in _disks(self._types, new).items() if disk not in kept}
+        others = self._users.keys() - kept - set(own.values())
+        self._users = dict.fromkeys(own.values(), (f"resource {name}", owners)) | self._users
+        return replace(new, stored_properties=own, other_disks=tuple(sorted(others))) if own and others else None
 
-
-def _disk_users(view: ClusterView, types: TypeCatalogue) -> dict[str, ResourceSpec | None]:
-    """Return the resource that names each disk. None stands for the quorum."""
-    specs = (known.record for known in view.stored_resources.values())
-    quorum = {view.quorum_spec.path: None} if view.quorum_spec.kind == "block_device" else {}
-    return {**{disk: spec for spec in specs for disk in _disks(types, spec).values()}, **quorum}
+    def problems(self, responses: Mapping[int, PreflightResult | None]) -> list[Problem]:
+        """Return an error for each property that names a disk in use. `responses` are those to a request of `add`."""
+        found = dict[str, Problem]()
+        for node, response in responses.items():
+            for check in response.checks if response is not None else ():
+                user, nodes = self._users.get(check.reason, ("", ()))
+                if check.code == SAME_DISK_CHECK_CODE and node in nodes:
+                    problem = error(
+                        "disk_has_other_name",
+                        where=f"properties.{check.property}",
+                        override="--ignore-agent",
+                        node=node_name(self._view, node),
+                        other=check.reason,
+                        user=user,
+                    )
+                    found.setdefault(check.property, problem)
+        return list(found.values())
 
 
 def _disks(types: TypeCatalogue, spec: ResourceSpec | PreflightRequest) -> dict[str, str]:
