@@ -45,7 +45,7 @@ LOSSES: dict[str, Callable[[Devices], object]] = {
 
 def report_gap(cluster: FencedCluster, name: str) -> None:
     """Report the longest wait of the client. `undisturbed` has checked that one process has answered every probe."""
-    gap_ms = outages.longest_outage_ms(outages.read_probes(cluster.scenario.record_path))
+    gap_ms = outages.longest_outage_ms(outages.read_probes(cluster.scenario.record_path), threshold_ms=0)
     report(f"{name}: longest time between two responses", gap_ms, "ms", note="no restart, no failed probe")
 
 
@@ -128,9 +128,11 @@ def fenced_configuration(devices: Devices) -> str:
 
 def measure_pacemaker(nodes: int, token: str, losses: Mapping[str, Callable[[Devices], object]], runs: int) -> None:
     """Let Pacemaker lose the owner of the group. `losses` has the faults by the names of their figures."""
-    require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
+    require(
+        "Pacemaker", ("pacemakerd", "crm_mon", "corosync", "modprobe"), "pacemaker pacemaker-cli-utils corosync kmod"
+    )
     with (
-        machines("bench-pacemaker-fenced", nodes) as scenario,
+        machines("bench-stonith", nodes) as scenario,
         fence_devices(scenario.lab, SharedDisks(scenario.lab, ("one",))) as devices,
     ):
         cluster = Pacemaker(scenario, token)
