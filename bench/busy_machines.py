@@ -37,6 +37,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.machine_disk import IMAGE_FILE
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import PROBE_TARGET, PYTHON, Scenario, group_processes
+from quorate.runtime.shell_scripts import read_script, shell_command
 
 CGROUPS: Final = Path("/sys/fs/cgroup")
 MEMORY_BYTES: Final = 768 << 20
@@ -49,7 +50,7 @@ while True:
         os._exit(0)
     os.wait()"""
 """Like a database, the service survives when the kernel kills one of its processes."""
-BACK_UP: Final = "while dd if=/dev/zero of=/var/lib/backup bs=1M count=20 conv=fsync status=none; do :; done"
+BACK_UP: Final = read_script(__file__, "back-up")
 
 
 def add_service(scenario: Scenario, code: str) -> None:
@@ -103,7 +104,7 @@ def full_disk_queue(scenario: Scenario) -> Iterator[None]:
             device = subprocess.check_output(words, text=True).strip()
             limits.write_text(f"{device} {DISK_BYTES_PER_S}")
             stack.callback(limits.write_text, f"{device} 0")
-            start(lab, node, "sh", "-c", BACK_UP)
+            start(lab, node, *shell_command(BACK_UP))
         yield
 
 
