@@ -1,6 +1,6 @@
-"""System calls that Python lacks, some only if it was built against an old libc.
+"""System calls that Python lacks. Some are missing only with an old libc, as in the Python of the package.
 
-The Python of the package was. Lint refuses the names of `os` and `signal` everywhere else.
+Lint refuses the names of `os` and `signal` everywhere else.
 """
 
 import os

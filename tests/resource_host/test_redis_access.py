@@ -222,7 +222,7 @@ async def test_new_keys_need_no_restart_and_cut_off_a_replica_with_old_keys(
 async def test_replica_sends_no_password_in_clear_if_the_port_for_tls_is_blocked(
     replicas: tuple[Redis, Redis, Redis],
 ) -> None:
-    """With data that Quorate had not created itself, a replica once fell back to the port of the clients."""
+    """With data that Quorate had not created, a replica once fell back to the client port."""
     first, second, _ = replicas
     await first.create()
     await promote(first, 1)

@@ -197,7 +197,9 @@ def test_steps_of_incidents_are_those_of_the_catalogue_with_their_values() -> No
             (code,) = words_in(call.args[2])
             assert gaps(TIMELINE_ENTRIES[code].text) == {keyword.arg for keyword in call.keywords}, code
             used.add(code)
-    used |= words_in(parsed()[SOURCE / "control/queries/incidents.py"])  # what a node reports later is added on reading
+    assert "loses_lease" in words_in(parsed()[SOURCE / "control/queries/incidents.py"])  # added when it is shown
+    assert gaps(TIMELINE_ENTRIES["loses_lease"].text) == {"why"}
+    used.add("loses_lease")
     of_groups = TIMELINE_ENTRIES.keys() - used
     assert of_groups <= words_in(parsed()[SOURCE / "core/incidents/timeline.py"])
     assert all(gaps(TIMELINE_ENTRIES[code].text) <= {"group", "to"} for code in of_groups)

@@ -48,7 +48,7 @@ async def run_preflight(call: ApiCall[ResourcePreflightRequest]) -> ResourcePref
 
 
 class PropertyChecks:
-    """Has the possible owners test the new property values of the resources in one change."""
+    """Tests the new property values of the resources in one change on their possible owners."""
 
     def __init__(self, call: ApiCall[Any]) -> None:
         self._call = call

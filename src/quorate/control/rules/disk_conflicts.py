@@ -70,7 +70,7 @@ class DiskComparison:
         return replace(new, stored_properties=own, other_disks=tuple(sorted(others))) if own and others else None
 
     def problems(self, responses: Mapping[int, PreflightResult | None]) -> list[Problem]:
-        """Return an error for each property that names a disk in use. `responses` are those to a request of `add`."""
+        """Return an error for each property that names a disk in use. Pass the responses to the request from `add`."""
         found = dict[str, Problem]()
         for node, response in responses.items():
             for check in response.checks if response is not None else ():

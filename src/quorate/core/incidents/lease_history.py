@@ -18,7 +18,7 @@ from quorate.model.cluster.lease_expiry import LeaseExpiry
 from quorate.model.text.formatting import join_names
 
 MAX_SAMPLES: Final = 50
-"""The number of reports, and of renewals, that are kept. Reports come at most ten times a second by default."""
+"""How many reports and how many renewals are kept. By default, the sentinel sends at most ten reports a second."""
 LATE_FRACTION: Final = 0.25
 """A daemon is late if it reads a report after this part of a lease."""
 
