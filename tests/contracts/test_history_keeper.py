@@ -120,6 +120,21 @@ async def test_full_store_accepts_changes_again_although_its_member_is_the_leade
 
 
 @pytest.mark.etcd
+async def test_alarm_of_a_full_store_lasts_while_the_refused_change_would_not_fit(tmp_path: Path) -> None:
+    with running_members(tmp_path, ["one"], quota_bytes=MIB) as members:
+        async with EtcdClient([members.client_url("one")]) as etcd_client:
+            with pytest.raises(StoreAlarm):
+                await EtcdStore(etcd_client).commit([], [Put("/k", b"x" * MIB)], timeout_s=RETRY_FOR_S)
+            context = GivenContext(etcd_client=etcd_client)
+            context.urls = {}
+            full = CompactionTask(context, MIB)
+
+            await full.check(0.0)
+
+            assert [problem.code for problem in full.problems] == ["store_no_space"]
+
+
+@pytest.mark.etcd
 async def test_alarm_of_a_damaged_member_lasts_until_this_member_is_stopped(tmp_path: Path) -> None:
     with running_members(tmp_path, ["node-1", "node-2", "node-3"]) as members:
         leader = members.leader()

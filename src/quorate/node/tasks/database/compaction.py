@@ -15,7 +15,7 @@ from collections import deque
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.member_config import QUOTA_BACKEND_BYTES
+from quorate.adapters.etcd.member_config import MAX_REQUEST_BYTES, QUOTA_BACKEND_BYTES
 from quorate.adapters.etcd.messages import Member, StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.problems import Problem, error
@@ -156,7 +156,9 @@ class CompactionTask:
         return False
 
     async def _has_space(self) -> bool:
+        # etcd raises the alarm when a request does not fit, so the file may be smaller than the quota by one request.
+        limit_bytes = NOSPACE_ALARM_CLEAR_RATIO * self._quota_bytes - MAX_REQUEST_BYTES
         for endpoint in self._etcd_client.endpoints_by_preference():
-            if (await self._etcd_client.status(endpoint)).dbSize > NOSPACE_ALARM_CLEAR_RATIO * self._quota_bytes:
+            if (await self._etcd_client.status(endpoint)).dbSize > limit_bytes:
                 return False
         return True
