@@ -19,8 +19,10 @@ from user_directories import USER, Directories
 
 from quorate import _compat
 from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
+from quorate.adapters.process.log_file import MAX_BACKLOG_BYTES
 from quorate.adapters.process.output import MAX_LINES_PER_PERIOD, RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.sandbox import LaunchFailed
+from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseWriter
 
@@ -297,6 +299,39 @@ async def test_log_is_written_through_a_symlink_that_only_root_can_change(
 
 
 @pytest.mark.root
+async def test_log_gets_all_output_of_a_program_that_is_faster_than_the_backlog(
+    launcher: Launcher, tmp_path: Path
+) -> None:
+    size = 8 * MAX_BACKLOG_BYTES
+    program = launch("head", "-c", str(size), "/dev/zero", log_path=str(tmp_path / "log"), log_limit_bytes=4 * size)
+    await finish_log(await launcher.launch(program, grant))
+    assert (tmp_path / "log").stat().st_size == size
+
+
+@pytest.mark.root
+async def test_program_continues_while_the_disk_of_its_log_hangs(launcher: Launcher, tmp_path: Path) -> None:
+    async def shell(script: str) -> None:
+        done = await ChildProgram(("sh", "-ec", script), timeout_s=60, directory=str(tmp_path)).run()
+        assert done.status == 0, done.errors
+
+    log, size, lines = tmp_path / "at/log", 4 * MAX_BACKLOG_BYTES, list[str]()
+    program = launch("head", "-c", str(size), "/dev/zero", log_path=str(log), log_limit_bytes=4 * size)
+    await shell("truncate -s 16M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
+    try:
+        try:
+            process = await launcher.launch(program, grant, lines.append)
+            assert await finish(process) == ExitStatus(code=0)
+        finally:
+            await shell("fsfreeze -u at")
+        await finish_log(process)
+        kept, _, gap = log.read_bytes().partition(b"\n")
+    finally:
+        await shell("umount --lazy at")
+    assert gap.decode() == f"[{size - len(kept)} bytes of output were lost: the disk did not respond]\n"
+    assert lines == [f"the disk of {log} hangs; the output of the program is dropped until it responds"]
+
+
+@pytest.mark.root
 async def test_program_inherits_only_the_three_standard_descriptors() -> None:
     kept = os.open("/dev/null", os.O_RDONLY)
     os.set_inheritable(kept, True)
@@ -315,7 +350,7 @@ def test_output_above_the_rate_limit_is_dropped_and_counted() -> None:
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
     now = 0.0
-    output = OutputWriter("", 0, writing, now=lambda: now)
+    output = OutputWriter(writing, now=lambda: now)
     for _ in range(20):
         output.write(b"x" * 10_000)
     assert len(os.read(reading, 1 << 20)) < 200_000, "nobody read, and nothing waited"

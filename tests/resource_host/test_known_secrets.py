@@ -110,7 +110,7 @@ def test_client_cannot_test_the_beginning_of_the_secret_of_a_resource(host: Host
 def test_pieces_in_which_output_reaches_the_log_do_not_depend_on_a_secret(padding: int) -> None:
     def pieces(secret: str) -> bytes:
         pipe, end = os.pipe()
-        output = OutputWriter("", 0, end, secrets=[secret])
+        output = OutputWriter(end, secrets=[secret])
         for data in (b"." * padding + b"hunt", b"END\n", b"." * padding + b"hunt"):
             output.write(data)
             os.write(end, b"|")

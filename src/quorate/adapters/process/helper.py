@@ -27,6 +27,7 @@ from quorate import _compat
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.init_process import fork_init_process, sandbox_clone_flags
+from quorate.adapters.process.log_file import DiskQueue
 from quorate.adapters.process.output import RATE_LIMIT_PERIOD_S, OutputWriter
 from quorate.adapters.process.program_start import (
     SandboxNamespaces,
@@ -104,6 +105,8 @@ class _Helper:
         """The cgroup of each cgroup-based sandbox, by its guard process's pidfd."""
         self._outputs: dict[int, OutputWriter] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
+        self._disk = DiskQueue()
+        """Writes the log files. A helper that has log files starts no programs, so it never forks with a thread."""
         self._losses_reported_s = 0.0
         self._poll = select.epoll()
         self._poll.register(control, select.EPOLLIN)
@@ -185,12 +188,13 @@ class _Helper:
 
     def _read_output(self, request: ReadOutput, output: int, log: int, secrets_file: int | None = None) -> None:
         secrets = read_secrets_memfd(secrets_file) if secrets_file is not None else ()
-        account = None
-        if request.log_path and request.user:
-            with contextlib.suppress(KeyError):
-                account = Account.lookup(request.user)
         os.set_blocking(output, False)
-        self._outputs[output] = OutputWriter(request.log_path, request.log_limit_bytes, log, account, secrets=secrets)
+        writer = self._outputs[output] = OutputWriter(log, secrets=secrets)
+        if request.log_path:
+            account = None
+            with contextlib.suppress(KeyError):
+                account = Account.lookup(request.user) if request.user else None
+            writer.use_file(request.log_path, request.log_limit_bytes, account, self._disk)
         self._poll.register(output, select.EPOLLIN)
 
     def _forward_output(self, descriptor: int) -> None:
