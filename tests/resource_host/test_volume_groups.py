@@ -17,7 +17,9 @@ import pytest
 from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 
+from quorate.model.resources.node_check import PreflightRequest
 from quorate.model.resources.properties import PropertyValue
+from quorate.node.daemon.api_context import PreflightRunner
 from quorate.resources.storage.lvm_volume_group import LvmVolumeGroup
 from quorate.sdk.memory import World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -88,6 +90,18 @@ def test_volume_group_of_a_foreign_machine_is_taken_only_with_permission(service
     service.send(opened(previous_system_id="foreign"), Online("r", 1))
     service.state(ReportedState.ONLINE)
     assert field("vg_systemid") == OWN_ID
+
+
+@pytest.mark.needs("lvm")
+@pytest.mark.root
+async def test_node_finds_that_a_disk_belongs_to_a_volume_group_before_either_starts(disk: str) -> None:
+    run("vgcreate", *ANY_MACHINE, GROUP, disk)
+    for own, other in ((disk, GROUP), (GROUP, disk)):
+        names = {"same": own, "unknown": "no-such-group"}
+        request = PreflightRequest(type="file_system", stored_properties=names, other_disks=(other,))
+        found = await PreflightRunner(120).run(request)
+        assert found is not None
+        assert {one.property: one.reason for one in found.checks} == {"same": other}
 
 
 @pytest.mark.needs("lvm")

@@ -1,4 +1,7 @@
-"""Read the UUID of a file system or LVM physical volume. Unlike a device name, the UUID is the same on all nodes."""
+"""Identify disks: read the UUID of a file system or LVM physical volume, and find the disks of a volume group.
+
+Unlike a device name, the UUID is the same on all nodes.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,8 @@ BLKID_PATH: Final = "/sbin/blkid"
 DISK_PROBE_TIMEOUT_S: Final = 10.0
 """Seconds that a caller should wait for the disk."""
 BLKID_TIMEOUT_S: Final = 60.0
+LVM_PATH: Final = "/sbin/lvm"
+LVM_TIMEOUT_S: Final = 5.0
 
 
 def read_blkid_tag(device: str, tag: str) -> str:
@@ -25,3 +30,26 @@ def read_blkid_tag(device: str, tag: str) -> str:
     if ended.status is None or (ended.status and ended.errors):
         raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.summary}")
     return ended.output.decode(errors="replace").strip()
+
+
+def is_volume_group_name(disk: str) -> bool:
+    """Return True if `disk` is neither a path nor a tag such as `UUID=...`. LVM allows neither `/` nor `=` in names."""
+    return "/" not in disk and "=" not in disk
+
+
+async def read_physical_volumes() -> dict[str, list[str]]:
+    """Return the device paths of each volume group that this machine sees, also if another machine owns the group.
+
+    The result is empty if LVM is missing, or does not respond within `LVM_TIMEOUT_S`.
+    """
+    argv = (LVM_PATH, "pvs", "--foreign", "--readonly", "--noheadings", "--options", "vg_name,pv_name")
+    try:
+        ended = await ChildProgram(argv, timeout_s=LVM_TIMEOUT_S, errors="dropped").run()
+    except OSError:
+        return {}
+    groups: dict[str, list[str]] = {}
+    for line in ended.output.decode(errors="replace").splitlines():
+        group, _, device = line.strip().partition(" ")
+        if device:
+            groups.setdefault(group, []).append(device.strip())
+    return groups

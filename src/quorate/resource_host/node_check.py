@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, NoReturn, TypeVar
 
+from quorate.adapters.disk_ids import is_volume_group_name, read_physical_volumes
 from quorate.adapters.file_systems import device_number
 from quorate.adapters.kernel.address_probe import AddressProber
 from quorate.adapters.scsi.disks import multipath_device_of
@@ -101,12 +102,20 @@ async def _block_device(name: str) -> int | None:
 
 
 async def _find_same_disks(request: PreflightRequest) -> PreflightResult:
-    used = {await _block_device(disk): disk for disk in request.other_disks}
-    checks = [
-        NodeCheck(code=SAME_DISK_CHECK_CODE, words=f"{disk} is unused", passed=False, reason=used[own], property=name)
-        for name, disk in request.properties.items()
-        if (own := await _block_device(str(disk))) is not None and own in used
-    ]
+    own = {name: str(disk) for name, disk in request.properties.items()}
+    has_group = any(map(is_volume_group_name, (*own.values(), *request.other_disks)))
+    physical_volumes = await read_physical_volumes() if has_group else {}
+
+    async def devices(disk: str) -> list[int]:
+        found = [await _block_device(name) for name in physical_volumes.get(disk, [disk])]
+        return [number for number in found if number is not None]
+
+    used = {number: disk for disk in request.other_disks for number in await devices(disk)}
+    same = {name: used[number] for name, disk in own.items() for number in await devices(disk) if number in used}
+    checks = (
+        NodeCheck(code=SAME_DISK_CHECK_CODE, words=f"{own[name]} is unused", passed=False, reason=other, property=name)
+        for name, other in same.items()
+    )
     return PreflightResult(checks=tuple(checks))
 
 

@@ -14,8 +14,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "disk_has_other_name": Message(
         "on {node!n}, this is the same disk as {other:DISK}, which belongs to {user:USER}",
-        cause="Both names lead to one block device. Two users of one disk could mount it on two nodes, and destroy its "
-        "data.",
+        cause="Both names lead to one block device. A volume group stands for all of its disks. Two users of one "
+        "disk could mount it on two nodes, and destroy its data.",
         remedy="give another disk; `lsblk --fs` on {node} shows the names and UUIDs",
     ),
     "disk_of_quorum": Message(
