@@ -20,7 +20,10 @@ from quorate.files import key_names
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
+from quorate.node.config.paths import FilePaths
+from quorate.resource_host.facilities.start_markers import StartMarkerStore
 from quorate.runtime.tls_socket import TlsSocket
+from quorate.wire.host_channel import Open
 
 pytestmark = pytest.mark.etcd
 
@@ -157,7 +160,17 @@ def test_node_that_joined_and_never_started_can_be_evicted(lab: Lab) -> None:
     assert f"quorate.retired-node-{number}" in kept(lab, 3)
 
 
+def leave_link_of_an_agent(machine: Path, scratch: Path) -> Path:
+    """Create what the agent `symlink` leaves after a power loss: its link, and the marker of its start."""
+    link = machine / "link"
+    link.symlink_to("/etc/hostname")
+    spec = Open("r", "ocf:heartbeat:symlink", "link", {"link": str(link), "target": "/etc/hostname"})
+    StartMarkerStore(FilePaths(machine).start_markers, scratch, "shared").write(spec, 1, changes_more=True)
+    return link
+
+
 @pytest.mark.soak
+@pytest.mark.needs("ocf")
 def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(lab: Lab, tmp_path: Path) -> None:
     if "node3" not in node_states(lab, 1):
         without_node3(lab)
@@ -185,8 +198,10 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
         )
     status = json.loads(quorate_output(lab, 1, "status", "--json"))
     assert status["store"]["voters"] == ["node1", "node2"]
+    link = leave_link_of_an_agent(root(lab, 3), tmp_path)
     lab.power_on(3, CLI_ARGV)
     until("the machine has stepped aside", lambda: ended(lab, 3), TIMEOUT_S)
+    assert not link.is_symlink()
     assert node_states(lab, 1) == {"node1": "up", "node2": "up"}
     log = (root(lab, 3) / "var/log/quorate/service.log").read_text()
     assert "was evicted from cluster" in log

@@ -55,6 +55,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         "--start-notes", type=Path, help="directory for the notes of started agents; default: beside the socket"
     )
     parser.add_argument("--stop", nargs="+", default=(), metavar="ID", help="only stop these agents, and exit")
+    parser.add_argument("--stop-leftovers", action="store_true", help="only stop what agents have left, and exit")
     given = parser.parse_args(arguments)
     return HostSettings(
         name=given.name,
@@ -67,6 +68,7 @@ def _settings(arguments: list[str]) -> HostSettings:
         replicas=given.replicas,
         start_notes=given.start_notes or given.socket.with_name("started"),
         stop=tuple(given.stop),
+        stops_leftovers=given.stop_leftovers,
     )
 
 
@@ -76,7 +78,7 @@ async def _serve(settings: HostSettings) -> None:
     try:
         runner = ResourceHostRunner(settings)
         sys.stdout = sys.stderr = runner.known_secrets.masked_stderr()
-        if not settings.stop:
+        if not (settings.stop or settings.stops_leftovers):
             await runner.run()
         elif failures := await runner.stop_agents():
             sys.stderr.write("".join(f"{failure}\n" for failure in failures))

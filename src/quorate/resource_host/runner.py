@@ -153,9 +153,11 @@ class ResourceHostRunner:
                 self._type_limits.close()
 
     async def stop_agents(self) -> list[str]:
-        """Stop the OCF resources given with `--stop`, and return a message for each failure (decision 0270)."""
+        """Stop OCF resources as `--stop` or `--stop-leftovers` says. Return a message for each failure."""
         self._watchdog_thread.start()
         try:
+            if self._settings.stops_leftovers:
+                return await self._leftovers.stop_all_found()
             return await self._leftovers.stop_without_lease(self._settings.stop)
         finally:
             self._launcher.close()

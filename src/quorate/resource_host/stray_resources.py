@@ -73,6 +73,16 @@ class StrayResourceCleaner:
         await self._handles.release(resource_id, OtherHandle(resource_id))
         self._markers.delete(resource_id)
 
+    async def stop_all_found(self) -> list[str]:
+        """Stop what the cluster has started here and left running, newest first. Return a message for each failure."""
+        failures = list[str]()
+        for marker in await in_thread(self._markers.read_all):
+            try:
+                await self._stop(marker)
+            except Exception as problem:  # noqa: BLE001 - a type may raise anything
+                failures.append(_stop_failure(marker.spec, problem))
+        return failures
+
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
         """Stop these OCF resources after the node's lease has expired. Return a message for each failure.
 
@@ -96,7 +106,7 @@ class StrayResourceCleaner:
                     async with semaphore:
                         await self._run_agent(spec, "undo")
                 except Exception as problem:  # noqa: BLE001 - a type may raise anything
-                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {sanitize_report_text(problem)}")
+                    failures.append(_stop_failure(spec, problem))
                     return  # its next stop may need the resources that were started before it
 
         async with asyncio.TaskGroup() as tasks:
@@ -126,3 +136,7 @@ class StrayResourceCleaner:
         if shown is None or (shown.state, shown.detail) != (state, detail):
             self.stopping[resource_id] = channel.StateReport(resource_id, marker.token, state, detail, boot_time_s())
             self._report(self.stopping[resource_id])
+
+
+def _stop_failure(spec: channel.Open, problem: Exception) -> str:
+    return f"resource {spec.group}/{spec.name} does not stop: {sanitize_report_text(problem)}"

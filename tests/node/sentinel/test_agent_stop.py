@@ -14,7 +14,7 @@ from real_nodes.under_watch import until
 
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
-from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.node.sentinel.agent_stop import AgentStopper, stop_leftovers
 from quorate.node.sentinel.handles import HandleRegistry
 from quorate.resource_host.facilities.start_markers import StartMarkerStore
 from quorate.resources.ocf.metadata import OCF_ROOT
@@ -119,3 +119,20 @@ def test_stop_is_no_proof_if_the_agent_may_have_lost_its_files_with_a_disk(tmp_p
     node.start(type_name, "rm change", may_use_disk=True)
     assert not node.attempt()
     assert "a disk of the cluster" in node.log
+
+
+@pytest.mark.root
+def test_machine_that_leaves_stops_what_an_agent_has_left_or_says_that_it_cannot(
+    tmp_path: Path, type_name: str, capfd: pytest.CaptureFixture[str]
+) -> None:
+    node = Node(tmp_path)
+    node.start(type_name, "exit 1", may_use_disk=True)
+    stop_leftovers(node.paths)
+    assert "OCF resources that did not stop: 1" in capfd.readouterr().err
+    assert "link does not stop" in node.log
+
+    (tmp_path / "stop").write_text("rm change")
+    stop_leftovers(node.paths)
+
+    assert not (tmp_path / "change").exists()
+    assert "did not stop" not in capfd.readouterr().err

@@ -12,7 +12,7 @@ import signal
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.files.start_markers import volatile_marker_path
+from quorate.files.start_markers import resources_with_start_marker, volatile_marker_path
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import ChildProcess, ChildProcessTable
@@ -23,6 +23,8 @@ PROCESS_NAME: Final = "agent-stop"
 MIN_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 """The maximum of the exponential backoff after a failed attempt."""
+LEFTOVERS_TIMEOUT_S: Final = 60.0
+"""How long an evicted machine waits for its agents. It is shorter than `TimeoutStopSec` of the unit."""
 
 
 class AgentStopper:
@@ -50,17 +52,10 @@ class AgentStopper:
 
     def begin(self, resources: Iterable[str]) -> None:
         """Spawn a helper that runs OCF `stop` for each resource. Kill the resources' processes first."""
-        paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
+        left = [resource for resource in resources if resource not in self._stopped]
         self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
-        argv = (
-            *python_module_argv(
-                "quorate.resource_host", "--name", PROCESS_NAME, "--socket", str(paths.hosts / f"{PROCESS_NAME}.sock")
-            ),
-            *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),
-            *("--start-notes", str(paths.start_markers), "--stop", *left),
-        )
         self.children.table.clear()
-        self.children.keep_running(PROCESS_NAME, argv, boot_time_s())
+        self.children.keep_running(PROCESS_NAME, _helper_argv(self._paths, "--stop", *left), boot_time_s())
 
     def _on_exit(self, _: ChildProcess, status: int) -> None:
         if status == 0:
@@ -85,3 +80,31 @@ class AgentStopper:
             )  # the next host need not stop it again
         self._stopping = self._stopped = frozenset()
         self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S
+
+
+def stop_leftovers(file_paths: FilePaths) -> None:
+    """Stop what OCF agents have left after a crash or power loss, and log a failure. Blocks for up to a minute.
+
+    A node does this after it has joined (decision 0208). An evicted machine never joins again.
+    """
+    if not resources_with_start_marker(file_paths.start_markers):
+        return
+    log("this machine stops what its OCF agents have left")
+    exits = select.poll()
+    children = ChildProcessTable(file_paths.log, lambda child: exits.register(child.pidfd), lambda _, __: None)
+    children.keep_running(PROCESS_NAME, _helper_argv(file_paths, "--stop-leftovers"), boot_time_s())
+    if children.running() and exits.poll(1000 * LEFTOVERS_TIMEOUT_S):
+        children.reap(PROCESS_NAME, boot_time_s())
+    children.stop(PROCESS_NAME, signal.SIGKILL)
+    if left := resources_with_start_marker(file_paths.start_markers):
+        log(f"OCF resources that did not stop: {len(left)}. Stop them by hand; see {file_paths.log / PROCESS_NAME}.log")
+
+
+def _helper_argv(paths: FilePaths, *task: str) -> tuple[str, ...]:
+    return (
+        *python_module_argv(
+            "quorate.resource_host", "--name", PROCESS_NAME, "--socket", str(paths.hosts / f"{PROCESS_NAME}.sock")
+        ),
+        *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),
+        *("--start-notes", str(paths.start_markers), *task),
+    )

@@ -36,7 +36,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import acquire_process_lock, harden, log
 from quorate.node.sentinel.address_guard import VirtualIpLeaseFilter
-from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.node.sentinel.agent_stop import AgentStopper, stop_leftovers
 from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.node.sentinel.drills import DrillRunner, peer_addresses
 from quorate.node.sentinel.fabric_routes import EtcdPeerRoutes
@@ -520,7 +520,7 @@ class Sentinel:
         """Clean up before the sentinel exits.
 
         Disarm the watchdog if that is safe, remove the packet filter if it protects no address, and remove the sockets.
-        If the node has left the cluster, archive its state directory.
+        If the node has left the cluster, stop what its OCF agents have left, and archive its state directory.
         """
         self._watchdog.disarm_if_safe(safe=self.loop.lease.is_safe(boot_time_s()))
         self._address_guard.close()
@@ -528,6 +528,7 @@ class Sentinel:
         for path in (self.file_paths.sentinel_socket, self.file_paths.handles_socket):
             path.unlink(missing_ok=True)
         if self._archive_suffix:
+            stop_leftovers(self.file_paths)
             try:
                 log(
                     f"this machine is not a node any more; its state is kept in "

@@ -83,6 +83,10 @@ class StartMarkerStore:
                 return decode(path.read_bytes(), StartMarker)
         return None
 
+    def read_all(self) -> list[StartMarker]:
+        """Return all readable markers, newest first."""
+        return list(filter(None, map(self.read, resources_with_start_marker(self._directory))))
+
     def left_by_dead_host(self) -> Iterator[StartMarker]:
         """Yield the start markers of OCF resources that a crashed predecessor of this process left running."""
         renamed = 0
