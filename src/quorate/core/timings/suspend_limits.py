@@ -60,6 +60,11 @@ class SuspendLimitTracker:
         self._limits: dict[str, GroupSuspendLimit] = {}
         self._incarnation: str | None = None
 
+    @property
+    def groups(self) -> Collection[str]:
+        """The groups that have a limit. A deleted group keeps it until `update` gets that group."""
+        return self._limits.keys()
+
     def update(self, touched: Collection[str], incarnation: str) -> tuple[SuspendLimits, ...]:
         """Recompute how long the `touched` groups may stay frozen. Return all groups' limits if any changed."""
         has_changed, self._incarnation = incarnation != self._incarnation, incarnation
@@ -69,15 +74,7 @@ class SuspendLimitTracker:
                 has_changed = True
             if limit is not None:
                 self._limits[group] = limit
-        if len(touched) >= len(self._view.groups):  # after a full read, `touched` lacks the deleted groups
-            has_changed = self._forget_deleted() or has_changed
         return (SuspendLimits(tuple(sorted(self._limits.values()))),) if has_changed else ()
-
-    def _forget_deleted(self) -> bool:
-        deleted = self._limits.keys() - self._view.groups.keys()
-        for group in deleted:
-            del self._limits[group]
-        return bool(deleted)
 
     def _limit_of(self, group: str, incarnation: str) -> GroupSuspendLimit | None:
         view = self._view

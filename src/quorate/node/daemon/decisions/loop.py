@@ -411,7 +411,7 @@ class DaemonStateMachine:
 
     def _groups_to_check(self, now: float, *, newly_leading: bool) -> set[str]:
         self.dirty.everything |= newly_leading
-        touched = self.dirty.take(chain(self.view.groups, self._group_owner.runs))
+        touched = self.dirty.take(chain(self.view.groups, self._group_owner.runs, self._own_limits.groups))
         return touched | {group for group, due in self._group_owner.due.items() if due <= now}
 
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
