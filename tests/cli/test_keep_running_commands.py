@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -178,12 +179,18 @@ def test_restore_cannot_take_the_devices_of_a_pair(line: CommandLine) -> None:
 def test_power_off_test_is_refused_if_it_would_interrupt_anything(line: CommandLine) -> None:
     put(line, devices(1, 2, proven=False))
     assert refusal(line, "fence test ipmi-1 --power-off node2 --yes") == {"fence_device_lacks_node"}
-    assert refusal(line, POWER_OFF.removesuffix(" --yes")) == {"question_not_answered"}
+    assert refusal(line, POWER_OFF.removesuffix(" --yes")) == {"power_off_test_plugs", "question_not_answered"}
     run_web(line, 2)
     put(line, [(keys.SPEC_QUORUM, QuorumSpec(dynamic_votes=False)), *down(3)])
     assert refusal(line, POWER_OFF) == {"power_off_test_with_groups", "power_off_test_costs_quorum"}
     put(line, down(2))
     assert "node_must_be_up" in refusal(line, POWER_OFF)
+
+
+def test_dry_run_of_a_power_off_test_names_the_plug(line: CommandLine) -> None:
+    put(line, devices(2, proven=False))
+    (found,) = json.loads(line.run(*POWER_OFF.split(), "--dry-run", "--json"))["warnings"]
+    assert found["what"] == "the test cuts the power at plug 1 of ipmi-2, without a shutdown"
 
 
 def test_only_one_power_off_test_runs_at_a_time(line: CommandLine) -> None:

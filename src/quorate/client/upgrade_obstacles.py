@@ -35,7 +35,8 @@ def _obstacles(status: ClusterStatus, loss: Preview, name: str) -> Iterator[str]
         for replica in group.replication.replicas if group.replication is not None else ():
             if replica.role not in FOLLOWING_ROLES and replica.node not in {name, *absent}:
                 yield f"the replica of {group.name} on {replica.node} is {humanize_identifier(replica.role)}"
-    yield from (one.what for one in status.problems if one.code in {"node_awaits_fencing", "power_off_test_running"})
+    undecided = {"node_awaits_fencing", "idle_node_awaits_fencing", "power_off_test_running"}
+    yield from (one.what for one in status.problems if one.code in undecided)
     # Problems of this node do not block its update, because the update may fix them.
     own = f"node.{name}"
     yield from (one.what for one in status.problems if one.code in BLOCKING_PROBLEM_CODES and one.where != own)

@@ -25,7 +25,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.fencing import PowerOffTest
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.kinds import FENCE_DEVICE
-from quorate.model.problems import Problem, Refused, error
+from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.resources.workload import should_group_be_online
 from quorate.model.text.formatting import join_names
@@ -55,7 +55,11 @@ def request_power_off_test(
     others = (
         unchanged_guard(keys.fencing_history_key(n), view.fence_histories.get(n)) for n in view.nodes if n != node.node
     )
-    change = Transaction((*guards, *others), writes, ChangeResult(id=str(node.node), name=node.name))
+    result = ChangeResult(id=str(node.node), name=node.name)
+    if change_context.preview:  # afterwards, the warning would come too late
+        plugs = join_names([f"plug {one.plugs[result.id]} of {one.name}" for one in level])
+        result = replace(result, warnings=(warning("power_off_test_plugs", where="node", plugs=plugs, node=node.name),))
+    change = Transaction((*guards, *others), writes, result)
     return with_audit(change, change_context, "fence", "node", f"to test {level_name(level)}")
 
 

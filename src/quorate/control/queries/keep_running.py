@@ -25,7 +25,10 @@ def keep_running_problems(view: ClusterView, wall_s: float) -> Iterator[Problem]
             yield warning("power_off_test_running", where=f"node.{name}", node=name)
         elif node in awaiting:
             why = why_not_fenced(view, node, wall_s)
-            yield error("node_awaits_fencing", where=f"node.{name}", node=name, why=why)
+            if any(known.record.owner == node for known in view.assignments.values()):
+                yield error("node_awaits_fencing", where=f"node.{name}", node=name, why=why)
+            else:
+                yield error("idle_node_awaits_fencing", where=f"node.{name}", node=name, why=why)
         elif test is not None and test.state == "failed" and unproven_levels(view, node):
             yield warning("power_off_test_failed", where=f"node.{name}", node=name, why=test.problem)
     if relies_on_fencing(view):

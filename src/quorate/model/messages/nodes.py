@@ -345,6 +345,11 @@ PROBLEMS: Final[Messages] = {
         cause="The node must be silent when the fence agent reports success, and return with another boot id.",
         remedy="check the plug and the address of the device, and that no machine is still off. Then repeat the test",
     ),
+    "power_off_test_plugs": Message(
+        "the test cuts the power at {plugs}, without a shutdown",
+        cause="With a wrong plug, the test powers off another machine.",
+        remedy="check that the machine there is {node!n}",
+    ),
     "power_off_test_running": Message(
         "a test of fence devices is powering {node!n} off and on",
         cause="The test ends when the node has rebooted. Only one test runs at a time.",

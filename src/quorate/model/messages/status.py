@@ -25,12 +25,19 @@ PROBLEMS: Final[Messages] = {
     "keep_running_maintenance": Message(
         "during this maintenance, groups keep running without a majority, and no node is fenced or declared down",
         cause="The maintenance of the cluster was begun with `--keep-running`.",
-        remedy="when all nodes reach each other again, run: quorate cluster maintenance --off",
+        remedy="before you end it, check that all nodes reach each other: quorate network list --matrix",
     ),
     "node_awaits_fencing": Message(
         "{node!n} is unreachable, and may still run its groups. They cannot fail over until it is off, and {why}",
         cause="The node keeps its groups running without a majority, so waiting proves nothing. If it is the "
         "coordinator, no other group can move either.",
+        remedy="repair the network or the fence device. Or power the machine off, and then run: quorate node "
+        "confirm-off {node!q}",
+    ),
+    "idle_node_awaits_fencing": Message(
+        "{node!n} is unreachable, and has no groups. It is not declared down until it is off, and {why}",
+        cause="The node keeps running without a majority, so waiting proves nothing. If it is the coordinator, no "
+        "group can move.",
         remedy="repair the network or the fence device. Or power the machine off, and then run: quorate node "
         "confirm-off {node!q}",
     ),

@@ -14,7 +14,7 @@ from quorate.cli.property_values import given_options
 from quorate.cli.quantities import QuantityType
 from quorate.cli.remote_hosts import echo_progress_line
 from quorate.cli.secret_files import read_secret_files, secret_file_option
-from quorate.cli.session import Session, modifying_command, parse_pairs, read_only_command, reject_empty
+from quorate.cli.session import Session, modifying_command, parse_pairs, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo
 from quorate.model.cluster.fencing import POWER_OFF_TEST_TIMEOUT_S
 from quorate.model.problems import Refused, error, quote_name
@@ -249,7 +249,10 @@ def try_fence_device(session: Session, name: str, node: str | None, yes: bool) -
 def _test_power_off(session: Session, device: str, node: str, *, is_confirmed: bool) -> NoReturn:
     request = api.TEST_POWER_OFF(device, body=PowerOffTestRequest(node=node))
     if not session.preview:
-        name = session.change(request, dry_run=True).name
+        planned = session.change(request, dry_run=True)
+        name = planned.name
+        for problem in () if is_confirmed or session.as_json else planned.warnings:
+            print_problem(problem)
         if not is_confirmed and (typed := prompt(f"To power {name} off and on, type its name", "--yes")) != name:
             raise Refused([error("fence_not_confirmed", given=quote_name(typed), node=name)])
         if not session.as_json:
