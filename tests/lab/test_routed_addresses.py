@@ -264,3 +264,33 @@ def test_router_skips_an_instance_that_fails_its_health_check_or_a_check_of_its_
     cluster.until_routed_to(address, "node2")  # its server is the last one that works
     cluster.execute("node3", "touch", "/run/web/health")
     cluster.until_routed_to(address, "node3")
+
+
+def test_router_follows_an_ipv6_address_after_a_move_and_a_cut(cluster: Routed) -> None:
+    address, nodes = "2001:db8:80::80", ("node1", "node2")
+    on_page = re.findall(r"```text\n(router id.*?)```", BGP_PAGE, re.DOTALL)[1]
+    for machine, host in (("client", 254), ("node1", 1), ("node2", 2)):
+        cluster.execute(machine, "sh", "-c", "fuser --kill 179/tcp 3784/udp || true")  # the daemons of earlier tests
+        link = cluster.execute(machine, "ip", "-o", "address", "show", "to", "10.77.9.0/24").split()[1]
+        cluster.execute(machine, "ip", "address", "add", f"2001:db8::{host}/64", "dev", link, "nodad")
+        router = ROUTER.replace("ipv4", "ipv6").replace("neighbor 10.77.9.", "neighbor 2001:db8::")
+        own = on_page.replace("id 198.51.100.1", f"id 198.51.100.{host}")
+        cluster.write(machine, "/run/bird.conf", router if machine == "client" else own)
+        cluster.start(machine, "/usr/sbin/bird", "-f", "-c", "/run/bird.conf", "-s", "/run/bird6.socket")
+
+    def until_served_by(node: str) -> None:
+        until(f"{node} serves", lambda: cluster.fetch(f"[{address}]:8001/node").strip() == node, 90)
+        check_one_owner([one for one in nodes if one != node and address in cluster.execute(one, "ip", "address")])
+
+    for node in nodes:
+        cluster.execute(node, "sh", "-c", f"mkdir /run/six && echo {node} >/run/six/node")
+    program = f"{sys.executable} -m http.server --directory /run/six --bind {address} 8001"
+    cluster.quorate(
+        f"add web user=root --preferred node1,node2 --address {address} --mode routed", "--program", program
+    )
+    until_served_by("node1")
+    check_no_false_warning(cluster.lab, "web")
+    cluster.quorate("group move web --to node2 --wait")
+    until_served_by("node2")
+    cluster.lab.partition("node2", "others", networks=("a", "b"))  # its session with the router stays
+    until_served_by("node1")

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -21,7 +23,10 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
 
 BOX = f"box-{os.getpid()}"
 IMAGE = "localhost/box:1"
-PODMAN = '#!/bin/sh\nexec /usr/bin/podman --root "{0}/images" --runroot "{0}/run" --storage-driver vfs "$@"\n'
+PODMAN = """#!/bin/sh
+if [ -e "{0}/registries.conf" ]; then export CONTAINERS_REGISTRIES_CONF="{0}/registries.conf"; fi
+exec /usr/bin/podman --root "{0}/images" --runroot "{0}/run" --storage-driver vfs "$@"
+"""
 """Podman with images and records of its own, apart from those of this machine."""
 MACHINE = """
 mount --make-rshared /
@@ -90,7 +95,7 @@ def start_host(directory: Path) -> HostUnderTest:
     )
 
 
-def opened(archive: Path, script: str, **more: PropertyValue) -> Open:
+def opened(archive: Path, script: str, /, **more: PropertyValue) -> Open:
     properties: dict[str, PropertyValue] = {
         "image": IMAGE,
         "archive": str(archive),
@@ -190,3 +195,45 @@ def test_node_that_cannot_get_the_image_cannot_run_the_container(host: HostUnder
     service = host.connect()
     service.send(opened(archive, WAITS, image="localhost/other:1"), Online("r", 1))
     assert "does not contain the image localhost/other:1" in service.state(ReportedState.CANNOT_HERE).detail
+
+
+@contextlib.contextmanager
+def registry(directory: Path, address: str) -> Iterator[None]:
+    """Run a registry that has its images in `directory`, and that the Podman of `directory` trusts without TLS."""
+    settings = {
+        "version": "0.1",
+        "storage": {"filesystem": {"rootdirectory": f"{directory}/registry"}},
+        "http": {"addr": address},
+    }
+    (directory / "registry.json").write_text(json.dumps(settings))
+    (directory / "registries.conf").write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n')
+    argv = ("docker-registry", "serve", directory / "registry.json")
+    with subprocess.Popen(argv, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True) as server:
+        try:
+            assert server.stderr is not None
+            assert any("listening on" in line for line in server.stderr)
+            yield
+        finally:
+            server.kill()
+
+
+@pytest.mark.needs("registry")
+def test_node_pulls_a_missing_image_and_then_starts_without_the_registry(
+    host: HostUnderTest, archive: Path, directory: Path
+) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        address = f"127.0.0.1:{free.getsockname()[1]}"
+    service, image = host.connect(), f"{address}/box:1"
+    with registry(directory, address):
+        push = (archive.with_name("podman"), "push", "--quiet", "--tls-verify=false", IMAGE, image)
+        subprocess.run(push, check=True, capture_output=True)
+        service.send(opened(archive, WAITS, image=f"{address}/box:2", archive=""), Online("r", 1))
+        assert "manifest unknown" in service.state(ReportedState.CANNOT_HERE).detail
+        service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 2))
+        service.state(ReportedState.ONLINE)
+        service.send(Offline("r", 2))
+        service.state(ReportedState.OFFLINE)
+
+    service.send(Online("r", 3))
+
+    service.state(ReportedState.ONLINE)
