@@ -31,7 +31,8 @@ _OPERATION_BYTES: Final = 512
 class DiskQueue:
     """Runs the operations on all log files of a process in one thread, in order. The first operation starts the thread.
 
-    There is only one thread, because `Account.impersonate` changes the user of the whole process.
+    There is only one thread, because `Account.impersonate` changes the user of the whole process. That also clears
+    the parent-death signal, so the process must exit when its parent closes the socket.
     """
 
     def __init__(self) -> None:
