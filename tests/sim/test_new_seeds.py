@@ -43,6 +43,9 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 BATCHES: Final = 10
 
 ONCE_FAILED: Final = [
+    ("fenced_pair", 718895059),
+    ("fenced_pair", 718893890),
+    ("replicas", 718903031),
     ("silences", 211891665),
     ("cluster", 470081027),
     ("upgrades", 470080987),

@@ -12,6 +12,7 @@ from quorate.core.fencing.pair_waits import DEVICE_RETURN_WAIT_S, FIRST_WAIT_S
 from quorate.core.quorum.fenced_pair import LEADERLESS_TIMEOUT_S
 from simulator.checkers import Violation
 from simulator.fenced_pair.broken import Broken
+from simulator.fenced_pair.node import PairNode
 from simulator.fenced_pair.world import DEVICE_MODES, FAULTS, PairWorld
 from simulator.run import Result
 
@@ -71,7 +72,8 @@ def many_faults(world: PairWorld) -> None:
 def _recover(world: PairWorld) -> None:
     """End all faults. The nodes must pair again and stay paired.
 
-    Only one case needs a person, who forces quorum: one member has lost its data, and the other node its ticket.
+    A person is needed only if one member has lost its data. If the other node has no paired ticket, the person forces
+    quorum. If it is still paired with a ticket that its peer has replaced, `node fence` must be enough.
     """
     world.repair()
     _sleep(world, 1.0)
@@ -79,12 +81,24 @@ def _recover(world: PairWorld) -> None:
     _sleep(world, 5.0)
     if not world.run_until(world.is_paired, RECOVERY_S):
         intact = [node for node in world.nodes.values() if node.member.id]
-        if len(intact) != 1 or intact[0].may_continue:
+        if len(intact) != 1 or (intact[0].may_continue and not _has_missed_a_new_ticket(world, intact[0])):
             raise Violation(f"progress: waited {RECOVERY_S:.1f} s for a new pair")
         world.note("person needed")
-        return
+        if not intact[0].may_continue:
+            return
+        world.operate(intact[0].number)
+        _expect(world, "the effect of node fence", world.serves, RECOVERY_S)
+        _expect(world, "a new pair after node fence", world.is_paired, RECOVERY_S)
     if world.run_until(lambda: not world.is_paired(), 5.0):
         raise Violation("progress: the nodes do not stay paired")
+
+
+def _has_missed_a_new_ticket(world: PairWorld, node: PairNode) -> bool:
+    """Return True if the peer can no longer name the ticket that this node is paired with, and has not rebooted."""
+    peer = world.nodes[3 - node.number]
+    if node.ticket is None or node.ticket.peer_boot_id != peer.boot_id:
+        return False
+    return peer.ticket is None or peer.ticket.id != node.ticket.peer_ticket
 
 
 def _sleep(world: PairWorld, for_s: float) -> None:

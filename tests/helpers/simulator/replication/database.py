@@ -403,7 +403,7 @@ class ReplicatedDatabase:
         if not disk.log or disk.log[-1].generation != record.generation:
             disk.log = (*disk.log, Change(record.generation, next(self._ids)))
         in_force = ActiveSyncSetting(setting=record.durability[-1].setting, since=position_of(disk.log))
-        node.primary = Primary(node.number, number, record.generation, in_force)
+        node.primary = Primary(node.number, number, record.generation, in_force, disk.log)
         lost = self.acknowledged - {change.id for change in disk.log}
         if lost and (self.current is None or number >= self.current.number):
             raise Broke(f"node {node.number} became primary without acknowledged changes: {sorted(lost)}")
@@ -489,7 +489,7 @@ class ReplicatedDatabase:
             return
         current = self.current
         assert current is not None
-        if self.nodes[current.node].disk.log[:until] != log[:until]:
+        if primary is not current and current.began_with[:until] != log[:until]:
             raise Broke(f"node {primary.node} acknowledged changes that the present primary lacks")
         if primary is current and DurabilityRecord(primary=primary.node, setting=setting) not in self._durability():
             raise Broke(f"no record covers the setting of the primary on node {primary.node}")

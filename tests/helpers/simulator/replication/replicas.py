@@ -35,6 +35,8 @@ class Primary:
     number: int
     generation: int
     in_force: ActiveSyncSetting
+    began_with: tuple[Change, ...] = ()
+    """The log at the promotion. The disk may since have been put back."""
     has: dict[int, int] = field(default_factory=dict)
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0
