@@ -45,6 +45,7 @@ BATCHES: Final = 10
 ONCE_FAILED: Final = [
     ("fenced_pair", 718895059),
     ("fenced_pair", 718893890),
+    ("fenced_pair", 718893966),
     ("replicas", 718903031),
     ("silences", 211891665),
     ("cluster", 470081027),
