@@ -78,10 +78,11 @@ def takes_memory(_: Faulty) -> None:
     bytearray(4096 * MEBIBYTE)
 
 
-def forks_without_end(_: Faulty) -> None:
+async def forks_without_end(_: Faulty) -> None:
     while True:
         if os.fork() == 0:
-            time.sleep(86400)
+            time.sleep(86400)  # noqa: ASYNC251 - the child only exists
+        await asyncio.sleep(0)  # all forks in one callback would count as a blocked event loop
 
 
 def starts_program_itself(_: Faulty) -> None:
@@ -123,8 +124,8 @@ class Faulty(WellBehaved):
             await asyncio.Event().wait()
         if fault.startswith("returns"):
             return {"5": 5, "nothing": None, "an object": object(), "much": "much" * MEBIBYTE}[fault[8:]]
-        if fault:
-            globals()[fault](self)
+        if fault and asyncio.iscoroutine(result := globals()[fault](self)):
+            await result
         return await work()
 
     @override

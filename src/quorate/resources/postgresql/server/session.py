@@ -7,8 +7,12 @@ closed, because the result could still arrive.
 from __future__ import annotations
 
 import asyncio
+import functools
+import importlib
 import re
 from typing import TYPE_CHECKING, Final
+
+from quorate.runtime.threads import in_thread
 
 if TYPE_CHECKING:
     from psycopg.pq.abc import PGconn, PGresult
@@ -31,6 +35,12 @@ class QueryRejected(QueryFailed):
     """Raised if a running server rejects the login or query, or cannot be authenticated. Retries rarely help."""
 
 
+@functools.cache
+def _load_psycopg() -> None:
+    """Import psycopg, which costs 10 MB and up to 0.5 s. It needs libpq, which every node with PostgreSQL has."""
+    importlib.import_module("psycopg")
+
+
 class Session:
     """One connection to a server. It executes one query at a time."""
 
@@ -43,7 +53,8 @@ class Session:
     @classmethod
     async def open(cls, conninfo: str) -> Session:
         """Connect to the server in the conninfo string `conninfo`. May raise QueryFailed."""
-        # The import costs 10 MB and 0.1 s. It needs libpq, which every node with PostgreSQL has.
+        if not _load_psycopg.cache_info().currsize:
+            await in_thread(_load_psycopg)
         from psycopg import pq
 
         session = cls(pq.PGconn.connect_start(conninfo.encode()))
