@@ -38,7 +38,7 @@ def is_volume_group_name(disk: str) -> bool:
 
 
 async def read_physical_volumes() -> dict[str, list[str]]:
-    """Return the device paths of each volume group that this machine sees, also if another machine owns the group.
+    """Return the paths of the physical volumes of each volume group, including foreign volume groups.
 
     The result is empty if LVM is missing, or does not respond within `LVM_TIMEOUT_S`.
     """

@@ -24,4 +24,4 @@ class HostSettings(LocalValue, kw_only=True):
     stop: tuple[str, ...] = ()
     """The IDs of OCF resources to stop. If any are given, the process stops them and exits without serving commands."""
     stops_leftovers: bool = False
-    """Like `stop`, but for every OCF resource that has a start marker, and whose agent still finds it."""
+    """If True, the process stops every OCF resource that has a start marker and still runs, and then exits."""

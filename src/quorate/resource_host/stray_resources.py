@@ -74,7 +74,7 @@ class StrayResourceCleaner:
         self._markers.delete(resource_id)
 
     async def stop_all_found(self) -> list[str]:
-        """Stop what the cluster has started here and left running, newest first. Return a message for each failure."""
+        """Stop all orphaned OCF resources of this node, newest first. Return a message for each failure."""
         failures = list[str]()
         for marker in await in_thread(self._markers.read_all):
             try:

@@ -106,7 +106,7 @@ class _Helper:
         self._outputs: dict[int, OutputWriter] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
         self._disk = DiskQueue()
-        """Writes the log files. A helper that has log files starts no programs, so it never forks with a thread."""
+        """Writes the log files. Only helpers that start no programs use it, because its thread makes a fork unsafe."""
         self._losses_reported_s = 0.0
         self._poll = select.epoll()
         self._poll.register(control, select.EPOLLIN)

@@ -83,13 +83,13 @@ class AgentStopper:
 
 
 def stop_leftovers(file_paths: FilePaths) -> None:
-    """Stop what OCF agents have left after a crash or power loss, and log a failure. Blocks for up to a minute.
+    """Stop the orphaned OCF resources from a crash or power loss, and log a failure. Blocks for up to a minute.
 
     A node does this after it has joined (decision 0208). An evicted machine never joins again.
     """
     if not resources_with_start_marker(file_paths.start_markers):
         return
-    log("this machine stops what its OCF agents have left")
+    log("this machine stops its orphaned OCF resources")
     exits = select.poll()
     children = ChildProcessTable(file_paths.log, lambda child: exits.register(child.pidfd), lambda _, __: None)
     children.keep_running(PROCESS_NAME, _helper_argv(file_paths, "--stop-leftovers"), boot_time_s())

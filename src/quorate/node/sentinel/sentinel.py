@@ -520,7 +520,7 @@ class Sentinel:
         """Clean up before the sentinel exits.
 
         Disarm the watchdog if that is safe, remove the packet filter if it protects no address, and remove the sockets.
-        If the node has left the cluster, stop what its OCF agents have left, and archive its state directory.
+        If the node has left the cluster, stop its orphaned OCF resources, and archive its state directory.
         """
         self._watchdog.disarm_if_safe(safe=self.loop.lease.is_safe(boot_time_s()))
         self._address_guard.close()

@@ -72,8 +72,8 @@ def many_faults(world: PairWorld) -> None:
 def _recover(world: PairWorld) -> None:
     """End all faults. The nodes must pair again and stay paired.
 
-    A person is needed only if one member has lost its data. If the other node has no paired ticket, the person forces
-    quorum. If it is still paired with a ticket that its peer has replaced, `node fence` must be enough.
+    An operator is needed only if one etcd member has lost its data. If the intact node has no paired ticket, the
+    operator forces quorum. If it is paired with a ticket that its peer has replaced, `node fence` must be enough.
     """
     world.repair()
     _sleep(world, 1.0)

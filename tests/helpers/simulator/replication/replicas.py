@@ -36,7 +36,7 @@ class Primary:
     generation: int
     in_force: ActiveSyncSetting
     began_with: tuple[Change, ...] = ()
-    """The log at the promotion. The disk may since have been put back."""
+    """The log at the time of the promotion. The disk may be rolled back later."""
     has: dict[int, int] = field(default_factory=dict)
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0
