@@ -41,7 +41,8 @@ def settle(line: CommandLine, failing: tuple[int, ...] = ()) -> None:
                 is_seen = status is not None and status.intent == (intent.revision if intent else 0)
                 if not (is_seen and status is not None and (status.gives_up or is_assignment_satisfied(view, now))):
                     made, _ = simulate_assignment(view, now, world.wall_time_s())
-                    made = failed_status(made) if now.owner in failing else made
+                    is_start = status is None or made.resources != status.resources
+                    made = failed_status(made) if now.owner in failing and is_start else made
                     if made != status:
                         await world.put((keys.group_status_key(now.owner, now.group), made))
 
@@ -166,8 +167,7 @@ def rolling_restart(line: CommandLine, status: int, failing: tuple[int, ...] = (
     with ThreadPoolExecutor(1) as thread:
         running = thread.submit(line.run, "group", "restart", "proxy", status=status)
         while not futures.wait([running], timeout=0.05).done:
-            asked = line.world.view.intent(line.world.group_id("proxy")).fail
-            settle(line, tuple(node for node in failing if any(f"@{node}" in resource for resource in asked)))
+            settle(line, failing)
         running.result()
     return [row for row in line.printed[-1].splitlines() if row.startswith(("moving", "restarting"))]
 

@@ -178,9 +178,9 @@ def _check_names(made: Plan, steps: Iterable[Step]) -> None:
         for step in steps
         if step.after is not None and (step.before is None or _unique_name(step.before) != _unique_name(step.after))
     ]
-    renamed = {step.key for step in named}
+    renamed, names = {step.key for step in named}, {name_of(step.spec).casefold() for step in named}
     kinds = dict.fromkeys(step.rules.kind for step in named)
-    others = (spec for kind in kinds for key, spec in made.wanted.specs(kind).items() if key not in renamed)
+    others = (spec for kind in kinds for spec in made.wanted.named(kind, names) if kind.key(spec) not in renamed)
     holders = {_unique_name(spec): spec for spec in others}
     for step in named:
         if (holder := holders.setdefault(_unique_name(step.spec), step.spec)) is not step.spec:
@@ -200,17 +200,18 @@ def _check_references(made: Plan, steps: Sequence[Step]) -> None:
     for _, spec, reference in referrers(made.wanted, deleted, {}):
         for value in reference.targets(spec) if reference.on_delete == "refuse" else ():
             target = target_of(reference, value)
-            if target in deleted and target not in _existing(made, reference.to):  # another object can take the name
+            if target in deleted and not _exists(made, target):  # another object can take the name
                 users.setdefault(deleted[target].key, []).append((spec, reference))
     for step in steps:
         step.problems += [_in_use_error(made.wanted, step.spec, users[step.key])] if step.key in users else []
 
 
-def _existing(made: Plan, kind: str) -> set[Target]:
-    specs = made.wanted.specs
-    return made.once(
-        ("targets", kind), lambda: {one for spec in specs(KINDS_BY_NAME[kind]).values() for one in targets_of(spec)}
-    )
+def _exists(made: Plan, target: Target) -> bool:
+    name, by_name, value = target
+    kind, view = KINDS_BY_NAME[name], made.wanted
+    if not by_name:
+        return view.known(kind.prefix + value) is not None
+    return value in made.once(("names", name), lambda: {name_of(one).casefold() for one in view.specs(kind).values()})
 
 
 def _unknown_targets(made: Plan, step: Step) -> list[tuple[Reference, str]]:
@@ -221,7 +222,7 @@ def _unknown_targets(made: Plan, step: Step) -> list[tuple[Reference, str]]:
         old = set(one.targets(step.before)) if step.before is not None else set()
         alternatives = [other for other in references if other.field == one.field]
         for value in one.targets(step.spec):
-            if value not in old and not any(target_of(to, value) in _existing(made, to.to) for to in alternatives):
+            if value not in old and not any(_exists(made, target_of(to, value)) for to in alternatives):
                 unknown.setdefault((one.field, value), one)
     return [(reference, value) for (_, value), reference in unknown.items()]
 

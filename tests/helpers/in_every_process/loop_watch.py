@@ -29,8 +29,8 @@ LONGEST_CALLBACK_S = 0.5
 """The sentinel kills a daemon that makes no progress for about a second."""
 
 _PRODUCT = "/src/quorate/"
-_NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
-"""Commands for people have an event loop, too, but nothing else waits for it."""
+_NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing", "api/worker_jobs")
+"""Commands for people and the jobs of workers have an event loop, too, but nothing else waits for it."""
 _ON_PURPOSE = ("resource_host/type_limits", "resource_host/watchdog_thread")
 """No code of a type may run while its processes are killed, or while the host waits to be frozen."""
 _DIRECTORIES_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")

@@ -6,7 +6,7 @@ whose placement must be re-evaluated. The records about membership and leases ar
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
 from typing import Any, Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
@@ -543,6 +543,11 @@ class ClusterView:
         if kind.is_single:
             return {kind.prefix: spec} if isinstance(spec := self.spec(kind.prefix), kind.spec) else {}
         return {f"{kind.prefix}{own}": known.record for own, known in self._table(kind).items()}
+
+    def named(self, kind: Kind[S], names: Container[str]) -> list[S]:
+        """Return the records of a kind whose names are among the case-folded `names`."""
+        records = self.specs(kind).values() if kind.is_single else (one.record for one in self._table(kind).values())
+        return [spec for spec in records if name_of(spec).casefold() in names]
 
     def display_name(self, spec: Value) -> str:
         """Return the name of any configured object as users see it."""
