@@ -233,6 +233,20 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
         assert streams[4:] == [3, 1]
 
 
+async def test_connection_is_replaced_before_its_stream_ids_run_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorate.adapters.etcd.http2._LAST_STREAM", 4)
+    streams: list[int] = []
+
+    def answer(stream: int) -> bytes:
+        streams.append(stream)
+        return message(stream) + result(stream)
+
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+        for _ in range(4):
+            await etcd_client.status(url)
+    assert streams == [1, 3, 5, 1]
+
+
 @pytest.mark.parametrize(("wait_s", "next_stream"), [(RETRY_FOR_S, 5), (-1.0, 1)])
 async def test_connection_is_reused_if_its_response_comes_soon_after_the_caller_gave_up(
     monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int

@@ -12,13 +12,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
-from in_every_process import inner_faults, loop_watch
+from in_every_process import heap_search, inner_faults, loop_watch
 
 _DIRECTORY = TemporaryDirectory(prefix="quorate-faults-")
 _FINDINGS = Path(_DIRECTORY.name) / "findings"
 _FINDINGS.touch()
 os.environ[loop_watch.FINDINGS] = str(_FINDINGS)
 os.environ[inner_faults.SWITCH] = str(_FINDINGS.with_name("inner-fault"))
+os.environ[heap_search.QUESTION] = str(_FINDINGS.with_name("heap-search"))
 os.environ["PYTHONPATH"] = str(Path(loop_watch.__file__).parent)
 loop_watch.install()
 

@@ -17,7 +17,7 @@ import functools
 import os
 import signal
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Coroutine
 from functools import partial
 from pathlib import Path
 from typing import Any, Final, assert_never
@@ -84,9 +84,6 @@ class ResourceHostRunner:
         self.calls = CallTable()
         self.known_secrets = SecretRegistry()
         self._instances: dict[str, Instance] = {}
-        self._cleanups: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
-        """The cleanup functions of each resource, in order. Programs come first, because they use file systems and
-        addresses."""
         self._metadata_locks = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._opening: dict[str, asyncio.Task[None]] = {}
         self._pending_starts: dict[str, channel.Online] = {}
@@ -119,7 +116,6 @@ class ResourceHostRunner:
         self._server = CommandServer(
             self.inventory, self._command, self._requests.on_connected, self.known_secrets.mask_report
         )
-        self._sockets: dict[str, ProgramSocket] = {}
         self.start_notes = StartMarkerStore(settings.start_notes, settings.socket.parent, settings.name)
         self._leftovers = StrayResourceCleaner(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = keyring_from_file(settings.secret_keys)
@@ -199,8 +195,6 @@ class ResourceHostRunner:
     def set_active(self, resource_id: str, *, active: bool) -> None:
         """Tell the watchdog thread whether the resource must be terminated when the lease expires."""
         (self._watchdog_thread.add_resource if active else self._watchdog_thread.remove_resource)(resource_id)
-        if not active:
-            self._sockets[resource_id].close()
         if self._type_limits is not None and (killed := self._type_limits.set_active(active=active)):
             message = f"the resource type had started {killed} processes without context.processes; they were killed"
             self.log(resource_id, "warning", message)
@@ -222,7 +216,6 @@ class ResourceHostRunner:
         api = ProgramApi(instance, lease_is_valid, self._requests.request)
         # Resource ids never equal host names, so this path cannot collide with a host's socket.
         socket = ProgramSocket(self._settings.socket.with_name(f"{resource_id}.sock"), api.handle_request)
-        self._sockets[resource_id] = socket
 
         def extra_environment() -> dict[str, str]:
             return {
@@ -260,12 +253,11 @@ class ResourceHostRunner:
             instance.report_disk_hang,
             self.outages,
         )
-        self._cleanups[resource_id] = (
-            processes.kill_all,
-            units.kill_all,
-            mounts.force_unmount_all,
-            addresses.remove_all,
-        )
+
+        async def force_cleanup() -> None:  # programs first, because they use file systems and addresses
+            for remove in (processes.kill_all, units.kill_all, mounts.force_unmount_all, addresses.remove_all):
+                await remove()
+
         reservations = ScsiReservationManager(resource_id, lease_is_valid, log_output)
         authority = DerivedCa(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
         return Facilities(
@@ -276,6 +268,8 @@ class ResourceHostRunner:
             reservations,
             StoredValuesClient(send_request),
             authority,
+            force_cleanup,
+            socket.close,
             lambda: processes.pids() | units.pids(),
         )
 
@@ -288,11 +282,6 @@ class ResourceHostRunner:
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""
         self._requests.release_locks(instance)
-
-    async def force_cleanup(self, resource_id: str) -> None:
-        """Forcibly remove a resource's processes, units, mounts and virtual IPs, bypassing its type. Raises OSError."""
-        for end in self._cleanups[resource_id]:
-            await end()
 
     def _command(self, command: channel.ResourceHostCommand, connection: CommandConnection) -> None:
         self.handle_resume()
@@ -347,12 +336,7 @@ class ResourceHostRunner:
         """Run an OCF agent action on a temporary resource instance that is built from `spec`."""
         kind = await in_thread(find_type, spec.type_name)
         properties = resolve_properties(kind.manifest, spec.properties, spec.secrets)
-        instance = Instance(spec, kind, properties, self, is_probe_only=True)
-        try:
-            return await instance.search(action)
-        finally:
-            del self._cleanups[instance.resource_id]
-            self._sockets.pop(instance.resource_id).close()
+        return await Instance(spec, kind, properties, self, is_probe_only=True).search(action)
 
     def _prepare(self, command: channel.Prepare) -> None:
         opening = self._opening.get(command.resource_id)
@@ -379,8 +363,16 @@ class ResourceHostRunner:
             opening.add_done_callback(lambda _: self._close(command))
             return
         instance = self._instances.pop(command.resource_id, None)
+        if is_gone := command.is_gone or command.deleted:  # a daemon of 1.x sends only `deleted`
+            self._highest_tokens.pop(command.resource_id, None)
+
+        async def close(instance: Instance) -> None:
+            await instance.close(deleted=command.deleted)
+            if is_gone and command.resource_id not in {*self._instances, *self._opening}:  # a revert brings it back
+                self.known_secrets.forget(command.resource_id)
+
         if instance is not None:
-            self._spawn(instance.close(deleted=command.deleted))
+            self._spawn(close(instance))
 
     def _change_state(self, command: channel.Online | channel.Offline | channel.Terminate) -> None:
         resource_id = command.resource_id

@@ -240,7 +240,9 @@ class Close(_Message, frozen=True, tag="close"):
 
     resource_id: str
     deleted: bool = False
-    """True if the resource was deleted from the cluster. The resource type is then notified."""
+    """True if the resource type must be notified of the deletion. Usually only the owner does that."""
+    is_gone: bool = False
+    """True if the resource was deleted from the cluster. The resource host then forgets its token and its secrets."""
 
 
 class ControlRequest(_Message, frozen=True, tag="control"):

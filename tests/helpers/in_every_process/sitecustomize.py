@@ -12,7 +12,7 @@ _SERVERS = (
 )
 
 if any(word in _SERVERS for word in sys.orig_argv):
-    for module in ("loop_watch", "inner_faults"):
+    for module in ("loop_watch", "inner_faults", "heap_search"):
         importlib.import_module(module).install()
 
 if "QUORATE_TEST_COVERAGE" in os.environ:

@@ -81,6 +81,7 @@ class QuietHost(ResourceHost):
             MemoryReservations(world),
             MemoryValues(),
             MemoryAuthority(),
+            self._force_cleanup,
         )
 
     @override
@@ -99,8 +100,7 @@ class QuietHost(ResourceHost):
     async def release_side_effects(self, instance: Instance) -> None:
         pass
 
-    @override
-    async def force_cleanup(self, resource_id: str) -> None:
+    async def _force_cleanup(self) -> None:
         raise AssertionError("nothing of it stays")
 
     async def until_state(self, state: ReportedState) -> None:

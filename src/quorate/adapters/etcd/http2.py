@@ -42,13 +42,21 @@ _CONFIGURATION: Final = H2Configuration(
 """Header validation protects proxies. It is off because this client reads only the status."""
 
 
+_LAST_STREAM: Final = 1 << 30
+"""Stream ids have 31 bits and are never reused (RFC 9113, section 5.1.1). So a connection must end before they do."""
+
+
+class _Http2(H2Connection):
+    MAX_CLOSED_STREAMS = 64  # the default of 65,536 takes several MiB for each connection
+
+
 class Connection(asyncio.Protocol):
     """An HTTP/2 client connection. Its coroutines raise ConnectionError if the connection breaks."""
 
     def __init__(self) -> None:
         self.headers: Mapping[str, str] = {}
         """The most recent response headers. The gRPC status arrives in trailers, after the body."""
-        self._http = H2Connection(_CONFIGURATION)
+        self._http = _Http2(_CONFIGURATION)
         settings = {SettingCodes.ENABLE_PUSH: 0, SettingCodes.INITIAL_WINDOW_SIZE: _WINDOW_BYTES}
         self._http.local_settings = Settings(client=True, initial_values=settings)
         self._transport: asyncio.Transport | None = None
@@ -79,7 +87,9 @@ class Connection(asyncio.Protocol):
     @property
     def is_reusable(self) -> bool:
         """Return True if the connection can carry another request."""
-        return self._ended and not (self._unsent or self._problem or self._is_last_request)
+        return (
+            self._ended and self._stream < _LAST_STREAM and not (self._unsent or self._problem or self._is_last_request)
+        )
 
     @property
     def awaits_response(self) -> bool:

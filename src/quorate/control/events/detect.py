@@ -51,11 +51,13 @@ class EventDetector:
 
     def describe(self, view: ClusterView, changed: Iterable[str] | None) -> list[ClusterEvent]:
         """Return the cluster events since the last call. `changed` lists the changed store keys; None means all."""
-        if changed is None:
+        kept = None if changed is None else list(dict.fromkeys(changed))
+        if kept is None or any(key.startswith(keys.SPEC_RESOURCE) for key in kept):
+            self._states = {own: state for own, state in self._states.items() if own in view.resources}
+        if kept is None:
             found = list(self._describe_all(view))
             found += self._specifications.describe(view, None)
         else:
-            kept = list(dict.fromkeys(changed))
             found = [event for key in kept for event in self._describe_key(view, key)]
             found += self._specifications.describe(view, kept)
             if any(_affects_networks(key) for key in kept):

@@ -223,11 +223,11 @@ class HostConnection:
         """The IDs of the resources that are instantiated in this resource host, whether online or not."""
         return frozenset(self._open_resources)
 
-    def close(self, resource: str, *, deleted: bool) -> None:
-        """Unload a resource from the resource host. With `deleted`, also notify its type of the deletion."""
+    def close(self, resource: str, *, deleted: bool, notifies_type: bool = True) -> None:
+        """Unload a resource from the resource host. The type of a `deleted` one is notified, unless that is off."""
         self._open_resources.discard(resource)
         self._opened.pop(resource, None)
-        self._write(channel.Close(resource, deleted))
+        self._write(channel.Close(resource, deleted and notifies_type, is_gone=deleted))
 
     def delete_unopened(self, spec: ResourceSpec) -> None:
         """Briefly load a deleted resource into the resource host, so that its type is notified of the deletion."""

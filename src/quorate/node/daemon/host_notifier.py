@@ -30,10 +30,12 @@ class HostNotifier:
         decisions: DaemonStateMachine,
         connections: Callable[[], Iterable[HostConnection]],
         connection: Callable[[str], HostConnection],
+        on_deleted: Callable[[str], object],
     ) -> None:
         self._decisions = decisions
         self._connections = connections
         self._connection = connection
+        self._on_deleted = on_deleted
         self._known: dict[str, ResourceSpec] = {}
 
     def related_names(self, spec: ResourceSpec) -> ResourceContext:
@@ -78,6 +80,7 @@ class HostNotifier:
                 continue  # only the instance is gone, and may start again
             elif (previous := self._known.pop(resource, None)) is not None:
                 self._notify_deletion(previous)
+                self._on_deleted(resource)
 
     def send_missed_changes(self, connection: HostConnection) -> None:
         """Send a reconnected resource host the current specs of its resources, and unload the deleted ones."""
@@ -123,6 +126,6 @@ class HostNotifier:
         is_notified = spec.delete_requires_all_nodes or spec.group in self._decisions.runs
         connections = [connection for connection in self._connections() if spec.id in connection.open_resources]
         for connection in connections:
-            connection.close(spec.id, deleted=is_notified)
+            connection.close(spec.id, deleted=True, notifies_type=is_notified)
         if not connections and spec.delete_requires_all_nodes:
             self._connection(SHARED_HOST_NAME).delete_unopened(spec)

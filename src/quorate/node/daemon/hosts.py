@@ -91,7 +91,9 @@ class HostConnections:
         reported."""
         self._undecided: set[str] = set()
         """The resources whose last report the daemon has not yet considered in a decision."""
-        self.notifier = HostNotifier(decisions, self._connections.values, self.connection)
+        self.notifier = HostNotifier(
+            decisions, self._connections.values, self.connection, lambda resource: restarts.pop(resource, 0)
+        )
         decisions.update_shared_host(ready=False)
 
     def start(self, tasks: asyncio.TaskGroup) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 
 from quorate.model.base import LocalValue
 from quorate.sdk.authority import Authority
@@ -23,5 +23,9 @@ class Facilities(LocalValue):
     reservations: Reservations
     stored_values: StoredValues
     authority: Authority
+    force_cleanup: Callable[[], Awaitable[None]]
+    """Removes the resource's processes, units, mounts and virtual IPs, bypassing its type. May raise OSError."""
+    close_socket: Callable[[], None] = lambda: None
+    """Closes the socket at which the resource's programs reach the cluster."""
     list_pids: Callable[[], set[int]] = set
     """Returns the PIDs of all processes and units of the resource. Thread-safe."""

@@ -112,10 +112,6 @@ class ResourceHost(ResourceHostProtocol, Protocol):
         """Tell the node's supervisor (the sentinel) that the resource has undone all its changes to this node."""
         ...
 
-    async def force_cleanup(self, resource_id: str) -> None:
-        """Forcibly remove all programs, addresses and units of a resource, bypassing its type. May raise OSError."""
-        ...
-
 
 class Instance:
     """Runs one resource in a resource host, from `open` to `close`."""
@@ -155,8 +151,8 @@ class Instance:
             _intervals(spec, kind), since_s=unfrozen_time_s(), maintained=spec.maintained
         )
         self._log_lines = RateLimiter(*LOG_RATE_LIMIT)
-        facilities = resource_host.facilities(self)
-        self._context, self._list_pids = InstanceContext(self, resource_host, facilities), facilities.list_pids
+        self._facilities = facilities = resource_host.facilities(self)
+        self._context = InstanceContext(self, resource_host, facilities)
         self._watch: ProcessWatch | None = None
         self._type = kind(self._context)
         self._calls = ResourceTypeCaller(
@@ -165,7 +161,7 @@ class Instance:
         self._terminator = ResourceTerminator(
             self._type,
             self._calls,
-            partial(resource_host.force_cleanup, self.resource_id),
+            facilities.force_cleanup,
             partial(resource_host.log, self.resource_id),
         )
         self._paths = _PathSafetyChecker(kind.manifest)
@@ -293,7 +289,7 @@ class Instance:
 
     def _watch_processes(self, *, on: bool) -> None:
         if on and self._watch is None:
-            self._watch = ProcessWatch(self._list_pids, lambda: self._resource_host.report(self.state()))
+            self._watch = ProcessWatch(self._facilities.list_pids, lambda: self._resource_host.report(self.state()))
             self._resource_host.process_observer.add(self._watch)
         elif not on and self._watch is not None:
             self._resource_host.process_observer.remove(self._watch)
@@ -325,8 +321,6 @@ class Instance:
         last = (("deleted", self._type.deleted),) if deleted else ()
         await self._notify_type(self._notification_task, (*last, ("close", self._type.close)))
         self._calls.close()
-        if deleted:
-            self._resource_host.known_secrets.forget(self.resource_id)
 
     async def search(self, action: AgentAction) -> str:
         """Probe for or stop a copy of the resource that runs outside the cluster's control, as `action` says.
@@ -343,8 +337,11 @@ class Instance:
                 await self._calls.call("end found", self._type.end_found)
             return found
         finally:
-            await self._calls.call("terminate", self._type.terminate)
-            self._calls.close()
+            try:
+                await self._calls.call("terminate", self._type.terminate)
+                self._calls.close()
+            finally:
+                self._facilities.close_socket()
 
     @property
     def is_primary(self) -> bool:
@@ -354,9 +351,9 @@ class Instance:
     def update_active(self) -> None:
         """Report to the process that hosts this resource whether the resource or its standby may be running."""
         stands_by = self.replica is not None and self.replica.is_running
-        self._resource_host.set_active(
-            self.resource_id, active=self.resource.phase is not phases.Phase.OFFLINE or stands_by
-        )
+        if not (active := self.resource.phase is not phases.Phase.OFFLINE or stands_by):
+            self._facilities.close_socket()
+        self._resource_host.set_active(self.resource_id, active=active)
 
     def log_replica_failure(self, name: str, problem: Exception) -> None:
         """Log that a call into the resource type has failed."""

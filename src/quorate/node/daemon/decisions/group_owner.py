@@ -327,6 +327,7 @@ class LocalGroupManager:
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
         if known is None or spec is None or known.record.owner == self.node or is_clone_instance(group):
+            self._prepared.pop(group, None)
             return []
         owner = self._view.authority.members.get(known.record.owner)
         suspected = owner is not None and owner.record.suspicion is not None
