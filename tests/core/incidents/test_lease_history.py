@@ -59,3 +59,14 @@ def test_late_daemon_is_not_mistaken_for_a_slow_cluster_database() -> None:
 
 def test_stalled_sentinel_is_not_mistaken_for_a_network_outage() -> None:
     assert cause(2, (1, 3), stall_s=3.0) == "its sentinel did not run for 3.0 s"
+
+
+def test_samples_do_not_call_a_node_silent_because_its_previous_incarnation_is() -> None:
+    heard = tuple(
+        PeerObservation(Peer(node, incarnation), 1, up=True, acting=False, silent=age_s > 0, at=REPORT.now - age_s)
+        for node, incarnation, age_s in ((2, "2.b", 0.0), (2, "2.a", 30.0), (3, "3.b", 0.5), (3, "3.a", 20.0))
+    )
+    history = LeaseHistory(1, Cluster().view)
+    history.add_report(dataclasses.replace(REPORT, heard=heard), REPORT.now, 100.0)
+    (sample,) = history.samples(REPORT.now)["reports"]
+    assert sample.endswith("read after 0, node 3 silent for 500")

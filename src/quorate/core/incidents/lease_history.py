@@ -57,16 +57,15 @@ class LeaseHistory:
         authority, began_at = self._view.authority, report.lapsed_at - timings_of(self._view.cluster_spec).lease_s
         coordinator = authority.coordinator.record.node if authority.coordinator is not None else 0
         needed = authority.up().keys() if coordinator == self._node else {coordinator}
-        heard = {one.peer.node for one in report.heard if not one.silent}
-        silent = [one for one in report.heard if one.peer.node in needed and one.peer.node not in heard]
+        silent = {node: at for node, at in _silent_nodes(report).items() if node in needed}
         delay_s = max(one.received_at - one.report.now for one in self._reports if one.received_at >= began_at)
         renewals = [one for one in self._renewals if began_at <= one.sent_at < report.lapsed_at]
         response_at = min((one.response_at for one in renewals if one.response_at is not None), default=now)
         return LeaseExpiry(
             at_s=round(wall_s - (now - report.lapsed_at), 3),
             coordinator=coordinator,
-            silent_nodes=tuple(sorted({one.peer.node for one in silent})),
-            silent_ms=_ms(report.lapsed_at - max(one.at for one in silent)) if silent else 0,
+            silent_nodes=tuple(sorted(silent)),
+            silent_ms=_ms(report.lapsed_at - max(silent.values())) if silent else 0,
             sentinel_delay_ms=_ms(report.stalled_s) if report.stalled_at > began_at else 0,
             daemon_delay_ms=_ms(delay_s),
             store_wait_ms=_ms(response_at - renewals[0].sent_at) if renewals else 0,
@@ -77,15 +76,19 @@ class LeaseHistory:
         reports, renewals = list[str](), list[str]()
         for one in self._reports:
             at = one.report.now
-            silent = "".join(
-                f", node {peer.peer.node} silent for {_ms(at - peer.at)}" for peer in one.report.heard if peer.silent
-            )
+            silent = "".join(f", node {n} silent for {_ms(at - last)}" for n, last in _silent_nodes(one.report).items())
             lease = f"lease {_ms(one.report.lease_until - at)}"
             reports.append(f"{_ms(at - now)}: {lease}, read after {_ms(one.received_at - at)}{silent}")
         for renewal in self._renewals:
             result = "no response" if renewal.response_at is None else _ms(renewal.response_at - renewal.sent_at)
             renewals.append(f"{_ms(renewal.sent_at - now)}: {result}")
         return {"reports": reports, "renewals": renewals}
+
+
+def _silent_nodes(report: SentinelReport) -> dict[int, float]:
+    """Return when each silent node was last heard. The report also lists previous incarnations, which do not count."""
+    heard = {one.peer.node for one in report.heard if not one.silent}
+    return {one.peer.node: one.at for one in sorted(report.heard, key=lambda one: one.at) if one.peer.node not in heard}
 
 
 def describe_lease_expiry(view: ClusterView, node: int, expiry: LeaseExpiry) -> str:
