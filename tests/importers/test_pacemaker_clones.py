@@ -106,6 +106,9 @@ def test_rule_about_a_node_attribute_becomes_a_label_or_a_list(
 
 def test_cluster_accepts_cloned_groups_checks_and_the_addresses_of_clouds(tmp_path: Path) -> None:
     in_aws = primitive("vip", "ocf:heartbeat:aws-vpc-move-ip", "ip=192.0.2.8 routing_table=rtb-1,rtb-2")
+    private = primitive("b", "ocf:heartbeat:IPaddr2", "ip=192.0.2.7 cidr_netmask=24")
+    private += primitive("ip", "ocf:heartbeat:awsvip", "secondary_private_ip=192.0.2.7")
+    in_aws += f'<group id="h">{private}</group>'
     in_azure = primitive("a", "ocf:heartbeat:IPaddr2", "ip=192.0.2.9 nic=eth0") + primitive(
         "lb", "ocf:heartbeat:azure-lb"
     )
@@ -118,6 +121,8 @@ def test_cluster_accepts_cloned_groups_checks_and_the_addresses_of_clouds(tmp_pa
     assert {name: one.properties for name, one in result.resources.items() if name != "p"} == {
         "vip": {"provider": "aws-route", "address": "192.0.2.8", "route_tables": ["rtb-1", "rtb-2"]},
         "vip-address": {"address": "192.0.2.8", "mode": "routed"},
+        "b": {"address": "192.0.2.7", "mode": "routed"},
+        "ip": {"provider": "aws-private", "address": "192.0.2.7"},
         "a": {"address": "192.0.2.9", "mode": "routed"},
         "lb": {"port": 61000},
     }

@@ -17,12 +17,15 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
+from quorate.resources.container import AUTH_FILE
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
 
 BOX = f"box-{os.getpid()}"
 IMAGE = "localhost/box:1"
+LOGIN = ("--username", "puller", "--password", "open-sesame")
+HTPASSWD = "puller:$2b$04$g.Y/hD9F2LtlWFZfe/SxvukBb0HZgEGiq35NUL9SDlosEhvj7FTAe"
 PODMAN = """#!/bin/sh
 if [ -e "{0}/registries.conf" ]; then export CONTAINERS_REGISTRIES_CONF="{0}/registries.conf"; fi
 exec /usr/bin/podman --root "{0}/images" --runroot "{0}/run" --storage-driver vfs "$@"
@@ -33,11 +36,14 @@ mount --make-rshared /
 mount -t cgroup2 none /sys/fs/cgroup
 mkdir -p /run/crun
 mount -t tmpfs none /run/crun
+sed "/^root:/s,:/root:,:$0:," /etc/passwd >"$0/passwd"
+mount --bind "$0/passwd" /etc/passwd
+unset HOME
 PATH="$0:$PATH" exec "$@"
 """
-"""Gives a host what systemd gives it: shared mounts, and cgroup v2.
+"""Gives a host what systemd gives it: shared mounts, cgroup v2, and no HOME.
 
-Killed containers leave directories in /run/crun, which must not be those of this machine.
+Killed containers leave directories in /run/crun, which must not be those of this machine. Nor must root's home.
 """
 
 
@@ -199,11 +205,13 @@ def test_node_that_cannot_get_the_image_cannot_run_the_container(host: HostUnder
 
 @contextlib.contextmanager
 def registry(directory: Path, address: str) -> Iterator[None]:
-    """Run a registry that has its images in `directory`, and that the Podman of `directory` trusts without TLS."""
+    """Run a registry that needs `LOGIN`, and that the Podman of `directory` trusts without TLS."""
+    (directory / "htpasswd").write_text(HTPASSWD)
     settings = {
         "version": "0.1",
         "storage": {"filesystem": {"rootdirectory": f"{directory}/registry"}},
         "http": {"addr": address},
+        "auth": {"htpasswd": {"realm": "images", "path": f"{directory}/htpasswd"}},
     }
     (directory / "registry.json").write_text(json.dumps(settings))
     (directory / "registries.conf").write_text(f'[[registry]]\nlocation = "{address}"\ninsecure = true\n')
@@ -218,22 +226,25 @@ def registry(directory: Path, address: str) -> Iterator[None]:
 
 
 @pytest.mark.needs("registry")
-def test_node_pulls_a_missing_image_and_then_starts_without_the_registry(
+def test_node_pulls_a_missing_image_after_a_login_and_then_starts_without_the_registry(
     host: HostUnderTest, archive: Path, directory: Path
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
     service, image = host.connect(), f"{address}/box:1"
     with registry(directory, address):
-        push = (archive.with_name("podman"), "push", "--quiet", "--tls-verify=false", IMAGE, image)
-        subprocess.run(push, check=True, capture_output=True)
-        service.send(opened(archive, WAITS, image=f"{address}/box:2", archive=""), Online("r", 1))
-        assert "manifest unknown" in service.state(ReportedState.CANNOT_HERE).detail
-        service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 2))
+        service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 1))
+        assert f"podman login --authfile {AUTH_FILE} {address}" in service.state(ReportedState.CANNOT_HERE).detail
+        options = ("--tls-verify=false", "--authfile", AUTH_FILE.replace("~root", str(directory)))
+        for words in (("login", *options, *LOGIN, address), ("push", *options, IMAGE, image)):
+            subprocess.run((archive.with_name("podman"), *words), check=True, capture_output=True)
+        service.send(opened(archive, WAITS, image=f"{address}/box:2", archive=""), Online("r", 2))
+        service.until(lambda report: isinstance(report, StateReport) and "manifest unknown" in report.detail)
+        service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 3))
         service.state(ReportedState.ONLINE)
-        service.send(Offline("r", 2))
+        service.send(Offline("r", 3))
         service.state(ReportedState.OFFLINE)
 
-    service.send(Online("r", 3))
+    service.send(Online("r", 4))
 
     service.state(ReportedState.ONLINE)

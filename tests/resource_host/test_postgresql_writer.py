@@ -175,6 +175,7 @@ async def test_mistyped_backup_options_are_refused(replicas: Replicas, version: 
         ([path, "repo1-retension-full=2"], "invalid option 'repo1-retension-full'"),
         ([path, "compress-type=zip"], "'zip' is not allowed"),
         ([f"repo1-path={replicas.directory}/n1/backups"], "is in the data directory"),
+        (["repo1-host=backups"], "cannot start a backup on a repository host"),
         (["repo1-path=/mnt/bakup/db"], "postgres cannot create one there"),
     ):
         change(replicas[1], backup_options=[*options])

@@ -44,6 +44,9 @@ RESERVED_PODMAN_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
 """Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
+AUTH_FILE: Final = "~root/.config/containers/auth.json"
+"""Podman also reads this file. Its default file is in /run, so a plain `podman login` lasts only until a reboot."""
+_NEEDS_LOGIN: Final = re.compile(r"unauthorized|authentication required|access to the resource is denied")
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
@@ -199,7 +202,11 @@ class Container(SandboxedService):
         step = self._podman(*source, timeout_ms=IMAGE_PULL_TIMEOUT_MS)
         result = await wait_with_progress(self.context, "the node gets the image", step)
         if result.exit_code != 0:
-            raise CannotComeOnlineHere(f"this node has no image {settings.image}, and cannot get it: {result.error}")
+            login = f"podman login --authfile {AUTH_FILE} {settings.image.partition('/')[0]}"
+            hint = f"; if it needs a login, run there: {login}" if _NEEDS_LOGIN.search(result.error) else ""
+            raise CannotComeOnlineHere(
+                f"this node has no image {settings.image}, and cannot get it: {result.error}{hint}"
+            )
         if (await self._podman(*has_image)).exit_code != 0:
             raise CannotComeOnlineHere(
                 f"{settings.archive} does not contain the image {settings.image}: {result.error}"

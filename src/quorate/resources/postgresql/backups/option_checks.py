@@ -47,6 +47,8 @@ async def check_options(
         *shell_command(CHECK_OPTIONS_SCRIPT, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}"
     )
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
+    if "repo1-host" in dict(options):
+        faults.append("a node cannot start a backup on a repository host (repo1-host); use a share or an object store")
     if directory and Path(directory).is_relative_to(settings.data_directory):
         faults.append(f"{directory} is in the data directory, where a new base backup would delete it")
     return tuple(_failed("backup_options", f"backup_options: {fault}") for fault in dict.fromkeys(faults))
