@@ -2,6 +2,7 @@
 
     python packaging/postgresql.py 17      print the directory with the programs, which are installed if necessary
     python packaging/postgresql.py s3      the same for MinIO, the S3 server for tests of backups
+    python packaging/postgresql.py valkey  the same for Valkey
     python packaging/postgresql.py renew   lock the newest versions, for this machine's architecture
 
 The package contains none of them. The installation needs root, because the user postgres must reach the programs.
@@ -53,6 +54,7 @@ def renew() -> dict[str, object]:
     return {
         **{version: inputs.newest_of_conda(f"postgresql={version}", *LIBRARIES) for version in VERSIONS},
         "s3": inputs.newest_of_conda("minio-server"),
+        "valkey": inputs.newest_of_conda("valkey-server"),
         "pgbackrest": {"version": found["Version"], "file": found["Filename"], "sha256": found["SHA256"]},
     }
 
@@ -62,7 +64,7 @@ def main() -> None:
     match sys.argv[1:]:
         case ["renew"]:
             LOCK.write_text(json.dumps(renew(), indent=1) + "\n")
-        case [version] if version in {*VERSIONS, "s3"}:
+        case [version] if version in {*VERSIONS, "s3", "valkey"}:
             sys.stdout.write(f"{install(version)}\n")
         case _:
             sys.exit(__doc__)

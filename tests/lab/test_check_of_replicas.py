@@ -1,4 +1,4 @@
-"""`quorate resource type check --lab` with PostgreSQL: whole clusters fail in many ways, while clients write.
+"""`quorate resource type check --lab` with PostgreSQL and Valkey: clusters fail in many ways, while clients write.
 
 Each run of the soak draws other failures. For hundreds of them at once, use the command with `--rounds`.
 """
@@ -9,18 +9,22 @@ import os
 import random
 import signal
 import subprocess
+import sys
 from pathlib import Path
 from typing import Final
 
 import pytest
 from promises import check_nothing_lost
-from test_replicated_database import COMMANDS, OPTIONS
+from servers.postgresql_programs import INSTALLER, programs_of
+from test_replicated_database import COMMANDS, OPTIONS, PSQL
 
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import CLI_ARGV
-from quorate.lab.type_check.replicas import check_replicas
+from quorate.lab.type_check.replicas import ClientCommands, check_replicas
+from quorate.model.base import replace
 from quorate.resources.loading.custom_types import load_type_class
 from quorate.resources.postgresql.config.manifest import MANIFEST
+from quorate.resources.redis.manifest import MANIFEST as REDIS
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.needs("postgresql")]
 
@@ -43,13 +47,39 @@ class Careless(Postgresql):
 '''
 
 
+def _new_seed() -> int:
+    print(f"seed {(seed := random.randrange(10**6))}")
+    return seed
+
+
 def test_no_acknowledged_commit_is_lost_if_each_kind_of_failure_happens_twice() -> None:
-    seed = random.randrange(10**6)
-    print(f"seed {seed}")
-    checks = check_replicas(MANIFEST, None, OPTIONS, COMMANDS, 2 * KINDS, seed, print)
+    checks = check_replicas(MANIFEST, None, OPTIONS, COMMANDS, 2 * KINDS, _new_seed(), print)
     check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
     assert [check for check in checks if check.fault] == []
     assert len(checks) == KINDS
+
+
+def test_no_acknowledged_commit_is_lost_with_postgresql_16() -> None:
+    """The other supported versions run in `test_database_in_use.py`, and as those of Debian 12 and 13."""
+    options = (*OPTIONS, "--set", f"bin_directory={programs_of('16')}")
+    commands = replace(COMMANDS, read=f"{PSQL} 'SHOW server_version' | grep -q '^16' && {COMMANDS.read}")
+    checks = check_replicas(MANIFEST, None, options, commands, KINDS, _new_seed(), print)
+    assert [check for check in checks if check.fault] == []
+
+
+@pytest.mark.needs("redis")
+def test_valkey_serves_again_after_each_kind_of_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    programs = subprocess.check_output([sys.executable, INSTALLER, "valkey"], text=True).strip()
+    monkeypatch.setenv("PATH", f"{programs}:{os.environ['PATH']}")
+    (tmp_path / "password").write_text("word")
+    options = ("--secret-file", f"password={tmp_path}/password")
+    client = "REDISCLI_AUTH=word timeout 5 valkey-cli -e -h $ADDRESS"
+    commands = ClientCommands(
+        write=f"{client} SADD written $NUMBER",
+        read=f"{client} INFO server | grep -q valkey_version && {client} SMEMBERS written",
+    )
+    checks = check_replicas(REDIS, None, options, commands, KINDS, _new_seed(), print)
+    assert [check for check in checks if check.fault and not check.advice] == [], "only the last writes may be lost"
 
 
 def test_check_notices_a_type_that_acknowledges_too_early(tmp_path: Path) -> None:

@@ -1,4 +1,7 @@
-"""The page about a Compose application, with real containers: a crash, a move, a power loss and a restart policy."""
+"""Real containers in a cluster: the page about a Compose application, and a cloned container.
+
+They go through a crash, a move, a power loss and a restart policy.
+"""
 
 from __future__ import annotations
 
@@ -49,13 +52,30 @@ def with_containers(lab: Lab) -> list[int]:
     return [node for node in running if execute(lab, node, "pgrep -x busybox || :")]
 
 
+def form_cluster(lab: Lab) -> None:
+    for node in NODES:
+        execute(lab, node, PREPARATION.replace("NODE", str(node)))
+        sync_disk(lab, node)
+    lab.bootstrap(lambda _: None).bring_up()
+    until("all nodes vote", lambda: len(voters_up(lab)) == 3, TIMEOUT_S)
+
+
+def test_cloned_container_has_two_instances_after_a_crash_and_after_a_power_loss() -> None:
+    with with_systemd("containers", 3) as lab:
+        form_cluster(lab)
+        run(lab, f"quorate add shop --container example.com/shop:1.4 --instances 2 --address {WEB}/24")
+        until("two instances run, and one responds", lambda: len(with_containers(lab)) == 2 and responding(lab) > 0)
+        execute(lab, responding(lab), "pkill -KILL -x busybox")
+        until("two run again", lambda: len(with_containers(lab)) == 2 and responding(lab) > 0, TIMEOUT_S)
+
+        lab.power_off(lost := responding(lab))
+        others = [node for node in NODES if node != lost]
+        until("the others serve", lambda: with_containers(lab) == others and responding(lab) in others, TIMEOUT_S)
+
+
 def test_application_runs_on_one_node_at_a_time() -> None:
     with with_systemd("compose", 3) as lab, power_switch(lab):
-        for node in NODES:
-            execute(lab, node, PREPARATION.replace("NODE", str(node)))
-            sync_disk(lab, node)
-        lab.bootstrap(lambda _: None).bring_up()
-        until("all nodes vote", lambda: len(voters_up(lab)) == 3, TIMEOUT_S)
+        form_cluster(lab)
         plugs = " ".join(f"--node node{node}=node{node}" for node in NODES)
         run(lab, f"quorate fence create power --agent {FENCE_AGENT_NAME} {plugs}")
         run(lab, of_page("compose.md", "add shop").replace("192.0.2.84", WEB))

@@ -102,7 +102,8 @@ def _mount_all(directory: Path) -> None:
     machine_disk.mount(directory)
     disk = machine_disk.MOUNT_POINT
     for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": directory / LOG_DIRECTORY}.items():
-        upper, work = Path(f"/run/lab/{own.name}/upper"), Path(f"/run/lab/{own.name}/work")
+        layers = disk / "var-lib" if below == "/var/lib" else Path("/run/lab", own.name)  # databases keep data there
+        upper, work = layers / "upper", layers / "work"
         for made in (upper, work, own):
             made.mkdir(parents=True, exist_ok=True)
         _mount("-t", "overlay", "-o", f"lowerdir={below},upperdir={upper},workdir={work}", "overlay", below)

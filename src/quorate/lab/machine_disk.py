@@ -61,7 +61,8 @@ def simulate_power_loss(directory: Path, init_process: int) -> Iterator[None]:
     """
     with contextlib.ExitStack() as held:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
-            held.callback(os.close, os.open(f"/proc/{init_process}/root", os.O_PATH | os.O_CLOEXEC))
+            for overlay in ("", "/var/lib"):
+                held.callback(os.close, os.open(f"/proc/{init_process}/root{overlay}", os.O_PATH | os.O_CLOEXEC))
         disks = []
         for device in _loop_devices(directory / IMAGE_FILE):
             # While the device is open, no other lab can get it.

@@ -46,7 +46,11 @@ def loop_devices(directory: Path) -> list[str]:
 
 @pytest.mark.parametrize(
     ("systemd", "place"),
-    [(False, "/var/lib/quorate"), pytest.param(True, "/srv/test", marks=pytest.mark.soak)],
+    [
+        (False, "/var/lib/quorate"),
+        (False, "/var/lib/database"),
+        pytest.param(True, "/srv/test", marks=pytest.mark.soak),
+    ],
 )
 def test_power_loss_keeps_synced_data_and_loses_the_rest(directory: Path, systemd: bool, place: str) -> None:
     lab = Lab.create("disk", 1, "default", namespaces=True, systemd=systemd)
