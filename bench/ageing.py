@@ -34,6 +34,7 @@ from quorate.lab import cgroup
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.http_requests import KEEPALIVE_TIMEOUT_S
 
 CHANGES, MOVES, SERVICES = sized((1000, 50, 10), (5, 2, 1))
 """The work of one round."""
@@ -77,8 +78,10 @@ def work(number: int, owner: str) -> None:
 
 async def watch(address: str, code: str) -> None:
     """On node 1: keep the overview open, and scrape the metrics, until the machine is off."""
-    node = httpx2.AsyncClient(transport=httpx2.AsyncHTTPTransport(uds="/run/quorate/service.sock"), timeout=TIMEOUT_S)
-    browser = httpx2.AsyncClient(base_url=address, verify=False, trust_env=False, timeout=TIMEOUT_S)
+    limits = httpx2.Limits(keepalive_expiry=KEEPALIVE_TIMEOUT_S)
+    local = httpx2.AsyncHTTPTransport(uds="/run/quorate/service.sock", limits=limits)
+    node = httpx2.AsyncClient(transport=local, timeout=TIMEOUT_S)
+    browser = httpx2.AsyncClient(base_url=address, verify=False, trust_env=False, timeout=TIMEOUT_S, limits=limits)
 
     async def scrape() -> None:
         while True:

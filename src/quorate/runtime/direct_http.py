@@ -16,7 +16,14 @@ from typing import TYPE_CHECKING, Final, cast
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpRequest, HttpResponse, SocketOptions, no_response, should_read_more
+from quorate.runtime.http_requests import (
+    KEEPALIVE_TIMEOUT_S,
+    HttpRequest,
+    HttpResponse,
+    SocketOptions,
+    no_response,
+    should_read_more,
+)
 from quorate.runtime.overriding import override
 from quorate.runtime.tls_socket import patch_socket_leak
 
@@ -24,8 +31,6 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer
 
 READ_CHUNK_BYTES: Final = 1 << 16
-KEEPALIVE_TIMEOUT_S: Final = 4.0
-"""Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
 
 class _Reader(io.RawIOBase):

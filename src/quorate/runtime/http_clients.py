@@ -16,7 +16,14 @@ from typing import Any, Final
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpRequest, HttpResponse, SocketOptions, no_response, should_read_more
+from quorate.runtime.http_requests import (
+    KEEPALIVE_TIMEOUT_S,
+    HttpRequest,
+    HttpResponse,
+    SocketOptions,
+    no_response,
+    should_read_more,
+)
 from quorate.runtime.tls_socket import patch_socket_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
@@ -38,7 +45,7 @@ class HttpClient:
         tls: ssl.SSLContext | bool,
         *,
         max_connections: int = 100,
-        keepalive_s: float = 5.0,
+        keepalive_s: float = KEEPALIVE_TIMEOUT_S,
         uds: str | None = None,
         proxy: str | None = None,
         socket_options: SocketOptions = (),
@@ -89,7 +96,8 @@ class BlockingHttpClient:
 
     def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
         tls = patch_socket_leak(httpx2.create_ssl_context(tls, trust_env=False))
-        pool = httpx2.HTTPTransport(tls, trust_env=False, proxy=proxy)
+        limits = httpx2.Limits(keepalive_expiry=KEEPALIVE_TIMEOUT_S)
+        pool = httpx2.HTTPTransport(tls, trust_env=False, limits=limits, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)
         self._peer = proxy
 

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass, field
+from typing import Final
 
 from quorate.runtime.connection_errors import url_failure
 
 SocketOptions = tuple[tuple[int, int, int], ...]
+KEEPALIVE_TIMEOUT_S: Final = 4.0
+"""Maximum idle time of a reused connection. Many servers, also ours, close it after 5 s, perhaps during a request."""
 
 
 class NoResponse(Exception):
