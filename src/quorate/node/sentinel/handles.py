@@ -10,7 +10,6 @@ from __future__ import annotations
 import contextlib
 import errno
 import fcntl
-import functools
 import json
 import os
 import select
@@ -64,6 +63,8 @@ class HandleRegistry:
         self.held: dict[Handle, str] = {}
         self.resources: dict[Handle, str] = {}
         """The ID of the resource that uses each handle, as far as this sentinel knows."""
+        self._entries: dict[tuple[Handle, str, str], str] = {}
+        """The serialized entries of the last write, because the whole file is rewritten whenever a program starts."""
         self._batching = self._dirty = False
         self._read()
 
@@ -162,7 +163,9 @@ class HandleRegistry:
         self._dirty = self._batching
         if self._batching:
             return
-        items = ",".join([_entry(one, host, self.resources.get(one, "")) for one, host in self.held.items()])
+        wanted = ((one, host, self.resources.get(one, "")) for one, host in self.held.items())
+        self._entries = {one: self._entries.get(one) or _entry(*one) for one in wanted}
+        items = ",".join(self._entries.values())
         head = json.dumps({"boot_id": self._boot_id, "incarnation": self.incarnation})
         temporary = self._path.with_name(self._path.name + ".new")
         temporary.write_text(f'{head[:-1]},"held":[{items}]}}')
@@ -177,9 +180,7 @@ def _still_runs(handle: Handle) -> bool:
     return descriptor >= 0
 
 
-@functools.lru_cache(maxsize=2048)
 def _entry(handle: Handle, host: str, resource: str) -> str:
-    """Serialize one registry entry. Cached, because the whole file is rewritten whenever a program starts."""
     return json.dumps({"holding": handle_to_json(handle), "host": host, "resource_id": resource})
 
 
