@@ -103,8 +103,9 @@ BENCHMARKS: Final = (
     Benchmark("light_witness", 15, ("fast",), "--runs 1"),
     Benchmark("shares", 20, ("fast",), "--runs 2"),
     Benchmark("overload", profiles=("default",), quick="--nodes 3 --seconds 10"),
+    Benchmark("against_release", 30, quick="--rounds 1"),
     Benchmark("busy_machines", 60, quick="--seconds 20"),
-    Benchmark("ageing", 120, quick="--rounds 4"),
+    Benchmark("ageing", 180, quick="--rounds 4"),
     Benchmark("flood", 15, ("default",), "--runs 1"),
     Benchmark("upgrade", 60, ("default",), "--count 3", usual="--count 9"),
     Benchmark("process_failures", 40, ("fast",), "--count 6", usual="--count 19"),
@@ -238,7 +239,9 @@ def arguments() -> argparse.Namespace:
     return options
 
 
-def run(program: Path, options: Sequence[str], timeout_s: float) -> tuple[list[Figure], str]:
+def run(
+    program: Path, options: Sequence[str], timeout_s: float, python: Path = Path(sys.executable)
+) -> tuple[list[Figure], str]:
     """Run one benchmark. Return its figures, and what went wrong: a sentence, and the last lines of its output.
 
     If the benchmark was left out, return its own line about that, which begins with `LEFT_OUT`.
@@ -248,7 +251,7 @@ def run(program: Path, options: Sequence[str], timeout_s: float) -> tuple[list[F
         report.touch()
         with output.open("wb") as opened:
             benchmark = subprocess.Popen(
-                (sys.executable, program, *options),
+                (python, program, *options),
                 stdin=subprocess.DEVNULL,
                 stdout=opened,
                 stderr=subprocess.STDOUT,

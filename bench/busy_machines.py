@@ -9,7 +9,8 @@ Each load has a new cluster of three machines with systemd, and acts on all of t
 - `disk`: a backup writes 20 MiB at a time to the node's disk, which takes 4 MiB a second. So `fsync` waits up to 5 s.
 - `loss`: each node drops 2 % of the packets that it receives.
 
-The web server must keep its process, and no node may lose its lease.
+The web server must keep its process, and no node may lose its lease. The load ends a minute after the power loss,
+because etcd cannot work while every `fsync` takes longer than an election.
 `memory` and `disk` need the controllers of cgroup v1.
 """
 
@@ -20,6 +21,7 @@ import contextlib
 import json
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -42,6 +44,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 CGROUPS: Final = Path("/sys/fs/cgroup")
 MEMORY_BYTES: Final = 768 << 20
 DISK_BYTES_PER_S: Final = 4 << 20
+LOAD_AFTER_POWER_LOSS_S: Final = 60.0
 BURN: Final = "import os\nfor _ in range(3): os.fork()\nwhile True: pass"
 ALLOCATE: Final = f"""import os, time
 while True:
@@ -132,6 +135,11 @@ def lease_expiries(scenario: Scenario) -> list[str]:
     return [f"{node}: {json.loads(line)['detail']}" for node, line in lines]
 
 
+def power_off(lab: Lab, node: str, then: threading.Timer) -> None:
+    lab.power_off(node)
+    then.start()
+
+
 def measure(load: str, seconds: float) -> None:
     """Apply one load, and report what the clients have seen."""
     with (
@@ -143,7 +151,8 @@ def measure(load: str, seconds: float) -> None:
         scenario.create_group(failback=False)
         cluster, owner, name = Cluster(scenario), lab.machine(2), f"busy machines, {load}, {seconds:g} s"
         servers, leases = group_processes(lab, owner), [cluster.lease(node) for node in NODES]
-        with LOADS[load](scenario):
+        with contextlib.ExitStack() as loaded:
+            loaded.enter_context(LOADS[load](scenario))
             with contextlib.ExitStack() as stack:
                 with first_in_line():
                     stack.enter_context(run_prober(lab, PROBE_TARGET, scenario.record_path))
@@ -155,8 +164,13 @@ def measure(load: str, seconds: float) -> None:
             report(f"{name}: web server stopped or moved", int(group_processes(lab, owner) != servers), "times", 0)
             gap_ms = outages.longest_outage_ms(outages.read_probes(scenario.record_path))
             report(f"{name}: longest time between two responses", gap_ms, "ms", chance=CHANCE_OF_WORST)
-            takeover_ms = outage_ms(scenario, partial(lab.power_off, scenario.owner().name))
-            report(f"{name}: takeover after a power loss", takeover_ms, "ms", chance=CHANCE_OF_WORST)
+            lost, relief = scenario.owner().name, threading.Timer(LOAD_AFTER_POWER_LOSS_S, loaded.close)
+            try:
+                takeover_ms = outage_ms(scenario, partial(power_off, lab, lost, relief))
+            finally:
+                relief.cancel()
+            limit_ms = 1000 * LOAD_AFTER_POWER_LOSS_S
+            report(f"{name}: takeover after a power loss", takeover_ms, "ms", limit_ms, chance=CHANCE_OF_WORST)
 
 
 def main() -> None:
