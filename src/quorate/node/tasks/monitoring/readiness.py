@@ -36,8 +36,9 @@ SETTLE_S: Final = 2.0
 """The pause after a change, so that one check covers the changes that belong together."""
 SETTLE_PER_RESOURCE_S: Final = 0.002
 """Planning visits every resource after each pause. With this addition, it takes about 1 % of the time."""
-MAX_SETTLE_FACTOR: Final = 15
-"""While changes keep coming, that addition grows up to this factor: to 30 s with 1,000 resources."""
+MAX_SETTLE_FACTOR: Final = 45
+"""While changes keep coming, that addition grows up to this factor: to 90 s with 1,000 resources. That outlasts the
+start of all of them, also on a slow machine."""
 MIN_PAUSE_S: Final = 20.0
 """The pause after a check that a change has caused. It limits the CPU time in a cluster that changes all the time."""
 EARLY_CHECK_S: Final = CHECK_INTERVAL_S / 2
