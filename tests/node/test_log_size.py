@@ -42,6 +42,16 @@ def test_no_line_is_lost_or_doubled_while_a_process_writes_during_the_rotation(t
     assert [*map(int, lines + path.read_bytes().split())] == [*range(count)]
 
 
+@pytest.mark.needs("collapse-range")
+def test_line_that_is_half_written_stays_whole_in_the_new_log(tmp_path: Path) -> None:
+    path = tmp_path / "service.log"
+    with path.open("ab", buffering=0) as writer:
+        writer.write(b"line\n" * 4000 + b"ha")
+        limit_log_size(path, 15_000)
+        writer.write(b"lf\n")
+    assert (rotated_log_path(path).read_bytes(), path.read_bytes().strip()) == (b"line\n" * 4000, b"half")
+
+
 def test_log_text_beyond_the_limit_is_left_out_and_its_size_is_noted(tmp_path: Path) -> None:
     path = tmp_path / "host.log"
     path.write_bytes(b"old " * 1000 + b"new " * 50)

@@ -38,16 +38,26 @@ def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
             room = 3 * max_bytes
             while room > 0 and (piece := log.read(min(room, _PIECE_BYTES))):
                 room -= kept.write(piece)
-        _remove_start(log.fileno(), log.tell())
+            # A reader can see the first page of a write before the second one.
+            tail_at = max(left_out, log.tell() - _PIECE_BYTES)
+            tail = os.pread(log.fileno(), log.tell() - tail_at, tail_at)
+            half_line = len(tail.rpartition(b"\n")[2]) if b"\n" in tail else 0
+            kept.flush()
+            if _remove_start(log.fileno(), log.tell() - half_line):
+                kept.truncate(kept.tell() - half_line)
     new.replace(rotated_log_path(path))
 
 
-def _remove_start(log: int, length: int) -> None:
-    """Remove `length` bytes from the start of a file. The rest of the last block becomes an empty line."""
+def _remove_start(log: int, length: int) -> bool:
+    """Remove `length` bytes from the start of a file. The rest of the last block becomes an empty line.
+
+    If the file system cannot do that, empty the file, and return False.
+    """
     blocks, rest = divmod(length - 1, block_bytes := os.fstatvfs(log).f_bsize)  # the kernel keeps at least one byte
     try:
         _compat.collapse_range(log, 0, blocks * block_bytes)
     except OSError:
         os.ftruncate(log, 0)
-    else:
-        os.pwrite(log, b" " * rest + b"\n", 0)
+        return False
+    os.pwrite(log, b" " * rest + b"\n", 0)
+    return True
