@@ -77,7 +77,7 @@ class LeaseHistory:
         for one in self._reports:
             at = one.report.now
             silent = "".join(f", node {n} silent for {_ms(at - last)}" for n, last in _silent_nodes(one.report).items())
-            lease = f"lease {_ms(one.report.lease_until - at)}"
+            lease = f"lease {_ms(one.report.lease_until - at)}" if one.report.lease_until else "no lease"
             reports.append(f"{_ms(at - now)}: {lease}, read after {_ms(one.received_at - at)}{silent}")
         for renewal in self._renewals:
             result = "no response" if renewal.response_at is None else _ms(renewal.response_at - renewal.sent_at)
