@@ -182,7 +182,11 @@ class Cluster:
                 self.lab.unfreeze(machine.name)
         self.until_complete()
         if self.scenario.owner().name != PREFERRED_NODE:
-            self.scenario.cli(PREFERRED_NODE, "group", "move", GROUP_NAME, "--to", PREFERRED_NODE, "--wait")
+            try:
+                self.scenario.cli(PREFERRED_NODE, "group", "move", GROUP_NAME, "--to", PREFERRED_NODE, "--wait")
+            except LabError as refusal:
+                if "operation_under_way" not in str(refusal):  # the failback can begin at the same moment
+                    raise
         self.until_answering(PREFERRED_NODE)
 
     def _is_complete(self) -> bool:

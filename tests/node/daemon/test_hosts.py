@@ -277,7 +277,7 @@ async def test_resource_that_was_deleted_while_no_daemon_ran_is_closed(tmp_path:
         await node.adopt()
         async with asyncio.timeout(60), node.news:
             await node.news.wait_for(lambda: bool(node.heard))
-        assert node.heard[0] == channel.Close("deleted", deleted=True)
+        assert node.heard[0] == channel.Close("deleted", deleted=True, is_gone=True)
         assert not [told for told in node.heard[1:] if not isinstance(told, channel.Open)]
 
 
@@ -303,7 +303,7 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
         await until(lambda: len([told for told in node.heard if isinstance(told, channel.Open | channel.Close)]) == 3)
         opened = {told.resource_id: told for told in node.heard if isinstance(told, channel.Open)}
         assert (opened["server"].group, opened["server"].depends_on) == ("g", {"address": "address"})
-        assert channel.Close("gone", deleted=True) in node.heard, "deleted while no service ran"
+        assert channel.Close("gone", deleted=True, is_gone=True) in node.heard, "deleted while no service ran"
         place = keys.SPEC_RESOURCE + "server"
         (told,) = await hears(40, (place, replace(server, name="db")))
         assert isinstance(told, channel.Open)
@@ -312,7 +312,9 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
         assert sorted((told.resource_id, told.group) for told in renamed if isinstance(told, channel.Open)) in (
             [("address", "web")], [("address", "web"), ("server", "web")],
         )  # fmt: skip
-        assert await hears(42, (keys.SPEC_RESOURCE + "address", None)) == [channel.Close("address", deleted=True)]
+        assert await hears(42, (keys.SPEC_RESOURCE + "address", None)) == [
+            channel.Close("address", deleted=True, is_gone=True)
+        ]
         await hears(43, (place, replace(server, is_replicated=True)))
         (told,) = await hears(44, (f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="other", fabric_address="192.0.2.2")))
         assert isinstance(told, channel.Open)
