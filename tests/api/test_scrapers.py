@@ -89,10 +89,12 @@ async def test_real_prometheus_with_the_job_of_the_page_scrapes_after_new_keys(r
     await report_endpoint(rest, 2)
     settings = YAML(typ="safe").load(job_of_the_page().replace("/etc/prometheus", str(tmp_path)))
     async with prometheus(tmp_path, settings) as http:
-        query = {"query": f'up{{cluster="alpha", instance=~"{ADDRESS}.*"}}'}
-        while not (found := (await http.get("/query", params=query)).json()["data"]["result"]):  # noqa: ASYNC110
+        query = {"query": f'up{{cluster="alpha", instance=~"{ADDRESS}.*"}} == 1'}
+        while not (await http.get("/query", params=query)).json()["data"]["result"]:
+            targets = (await http.get("/targets")).json()["data"]["activeTargets"]
+            errors = [one["lastError"] for one in targets if ADDRESS in one["scrapeUrl"] and one["lastError"]]
+            assert all("deadline exceeded" in one for one in errors), errors  # a scrape has only a second here
             await asyncio.sleep(0.2)
-        assert found[0]["value"][1] == "1", (await http.get("/targets")).text
         assert "does not monitor node2" in (await warnings(rest))[0]
         await issue(rest)
         while await warnings(rest):  # Prometheus reads the new files without a reload
