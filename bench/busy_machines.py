@@ -10,7 +10,7 @@ Each load has a new cluster of three machines with systemd, and acts on all of t
 - `loss`: each node drops 2 % of the packets that it receives.
 
 The web server must keep its process, and no node may lose its lease. The load ends a minute after the power loss,
-because etcd cannot work while every `fsync` takes longer than an election.
+because etcd cannot work while every `fsync` takes longer than its election timeout.
 `memory` and `disk` need the controllers of cgroup v1.
 """
 

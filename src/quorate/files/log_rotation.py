@@ -49,9 +49,9 @@ def limit_log_size(path: Path, max_bytes: int = MAX_LOG_BYTES) -> None:
 
 
 def _remove_start(log: int, length: int) -> bool:
-    """Remove `length` bytes from the start of a file. The rest of the last block becomes an empty line.
+    """Remove `length` bytes from the start of a file. Bytes that do not fill a block are overwritten with spaces.
 
-    If the file system cannot do that, empty the file, and return False.
+    If the file system cannot collapse a range, truncate the file to zero bytes, and return False.
     """
     blocks, rest = divmod(length - 1, block_bytes := os.fstatvfs(log).f_bsize)  # the kernel keeps at least one byte
     try:

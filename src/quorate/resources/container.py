@@ -47,6 +47,8 @@ RESERVED_PODMAN_OPTIONS: Final = frozenset(
 AUTH_FILE: Final = "~root/.config/containers/auth.json"
 """Podman also reads this file. Its default file is in /run, so a plain `podman login` lasts only until a reboot."""
 _NEEDS_LOGIN: Final = re.compile(r"unauthorized|authentication required|access to the resource is denied")
+_REGISTRY: Final = re.compile(r"([^/]*[.:][^/]*|localhost)/")
+"""The registry in the name of an image. A short name, such as nginx:1.27, has none."""
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
@@ -202,7 +204,8 @@ class Container(SandboxedService):
         step = self._podman(*source, timeout_ms=IMAGE_PULL_TIMEOUT_MS)
         result = await wait_with_progress(self.context, "the node gets the image", step)
         if result.exit_code != 0:
-            login = f"podman login --authfile {AUTH_FILE} {settings.image.partition('/')[0]}"
+            registry = found[1] if (found := _REGISTRY.match(settings.image)) else "REGISTRY"
+            login = f"podman login --authfile {AUTH_FILE} {registry}"
             hint = f"; if it needs a login, run there: {login}" if _NEEDS_LOGIN.search(result.error) else ""
             raise CannotComeOnlineHere(
                 f"this node has no image {settings.image}, and cannot get it: {result.error}{hint}"

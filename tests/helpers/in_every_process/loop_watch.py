@@ -30,7 +30,7 @@ LONGEST_CALLBACK_S = 0.5
 
 _PRODUCT = "/src/quorate/"
 _NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing", "api/worker_jobs")
-"""Commands for people and the jobs of workers have an event loop, too, but nothing else waits for it."""
+"""The command line and worker processes may block their event loops, because each loop runs only one job."""
 _ON_PURPOSE = ("resource_host/type_limits", "resource_host/watchdog_thread")
 """No code of a type may run while its processes are killed, or while the host waits to be frozen."""
 _DIRECTORIES_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
