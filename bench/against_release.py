@@ -70,6 +70,8 @@ def main() -> None:
     parser.add_argument("--commit", default=RELEASE_1_0_0)
     parser.add_argument("--rounds", type=int, default=sized(2, 1))
     options = parser.parse_args()
+    if options.rounds < 1:
+        parser.error(f"--rounds {options.rounds}: give at least 1")
     archive = subprocess.run(("git", "archive", options.commit), cwd=DIRECTORY.parent, capture_output=True, check=False)
     if archive.returncode:
         print(f"{LEFT_OUT}this clone has no commit {options.commit}")
