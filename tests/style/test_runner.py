@@ -13,18 +13,22 @@ from typing import Final
 
 import click
 import pytest
+from real_nodes.logs_of_failed_tests import has_late_freeze
 from runner import branch_coverage, soak
 from runner.run import Run
 from runner.stalls import SHORTEST_STALL_S, measuring_stalls, read_stalls
+
+from quorate.core.authority.lease import LATE_FREEZE_REASON
 
 ROOT: Final = Path(__file__).parents[2]
 TESTS: Final = """
 import pathlib, pytest
 from promises import check_one_owner
 from quorate.runtime.clock import boot_time_s
+from runner.outcomes import LATE_FREEZE
 
-def stand_still(ended_s=None):
-    pathlib.Path("stalls").write_text(f"{{ended_s or boot_time_s()}} 0.75")
+def stand_still(ended_s=None, length_s=0.75):
+    pathlib.Path("stalls").write_text(f"{{ended_s or boot_time_s()}} {{length_s}}")
 
 @pytest.mark.etcd
 @pytest.mark.conformance("AA-01")
@@ -33,13 +37,14 @@ def test_passes():
 
 @pytest.mark.etcd
 @pytest.mark.conformance("AA-02")
-def test_fails_once():
+def test_fails_once(record_property):
     with open("tries", "a") as file:
         file.write("x")
     if pathlib.Path("tries").read_text() == "x":
         {failure}
 """
 AFTER_A_STALL: Final = "stand_still(); raise TimeoutError"
+AFTER_A_LATE_FREEZE: Final = "record_property(*LATE_FREEZE); raise TimeoutError"
 TWO_OWNERS: Final = """try:
             check_one_owner(["node1 and node2"])
         finally:
@@ -70,9 +75,25 @@ def test_test_on_real_nodes_runs_once_more_after_a_stall(tmp_path: Path, capfd: 
 
 
 @pytest.mark.slow
+def test_short_stall_is_enough_if_a_node_was_too_late_to_freeze(tmp_path: Path) -> None:
+    run = run_tests(tmp_path, f"stand_still(length_s=0.1); {AFTER_A_LATE_FREEZE}")
+    assert (list(run.repeated), run.with_result("failed")) == (["tests/lab/test_once.py::test_fails_once"], [])
+
+
+def test_only_a_late_freeze_during_the_test_counts(tmp_path: Path) -> None:
+    (tmp_path / "node1").mkdir()
+    (tmp_path / "node1/node.log").write_text(
+        f"1970-01-01T00:00:10.000Z sentinel: {LATE_FREEZE_REASON}\n1970-01-01T00:00:20.000Z sentinel: ready\n"
+    )
+    assert (has_late_freeze(tmp_path, 9.0), has_late_freeze(tmp_path, 11.0)) == (True, False)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("failure", "directory", "failures"),
     [
+        pytest.param("stand_still(length_s=0.1); raise TimeoutError", "lab", 1, id="short stall"),
+        pytest.param(AFTER_A_LATE_FREEZE, "lab", 1, id="late freeze without a stall"),
         pytest.param("stand_still(ended_s=1); raise TimeoutError", "lab", 1, id="stall at another time"),
         pytest.param(AFTER_A_STALL, "api", 1, id="no real nodes"),
         pytest.param(TWO_OWNERS, "lab", 2, id="broken promise"),

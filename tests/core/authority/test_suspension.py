@@ -57,11 +57,15 @@ def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
     assert lease.state() is None, "no upgrade in place begins"
 
 
-@pytest.mark.parametrize(("limits", "late_s"), [(None, 0.0), ({"never": 0.0}, 0.0), (LIMITS, G / 2)])
-def test_incarnation_ends_if_nothing_may_be_frozen_or_the_sentinel_is_late(
-    limits: SuspendLimitsByGroup | None, late_s: float
-) -> None:
+@pytest.mark.parametrize("limits", [None, {"never": 0.0}])
+@pytest.mark.parametrize("late_s", [0.0, G / 2])
+def test_incarnation_ends_if_nothing_may_be_frozen(limits: SuspendLimitsByGroup | None, late_s: float) -> None:
     assert granted(limits).tick(END + late_s) == (StopAllResources("1.a", "the lease expired"),)
+
+
+def test_sentinel_that_is_too_late_to_freeze_ends_the_incarnation_and_says_why() -> None:
+    reason = "the lease expired, and this machine was too slow to freeze the resource hosts"
+    assert granted().tick(END + G / 2) == (StopAllResources("1.a", reason),)
 
 
 def test_node_resumes_only_after_the_freeze_and_with_half_a_lease_left() -> None:

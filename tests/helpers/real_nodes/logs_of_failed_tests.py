@@ -9,12 +9,16 @@ import contextlib
 import os
 from collections import deque
 from collections.abc import Generator, Iterator
+from datetime import datetime
 from pathlib import Path
 
 import pytest
+from runner.outcomes import LATE_FREEZE
 
+from quorate.core.authority.lease import LATE_FREEZE_REASON
 from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
 
+SENTINEL_LOGS = "node*/node.log"
 LINES = 40
 FEW = 8
 """Lines from the logs of other processes than the daemon."""
@@ -29,13 +33,25 @@ def pytest_runtest_makereport(
     report = yield
     if report.failed and (directory := os.environ.get(LAB_DIRECTORY_ENV_VAR)):
         report.sections += ends_of_logs(Path(directory))
+        if has_late_freeze(Path(directory), call.start):
+            item.user_properties.append(LATE_FREEZE)  # for the report of the teardown
+            report.user_properties.append(LATE_FREEZE)
     return report
+
+
+def has_late_freeze(lab: Path, since_s: float) -> bool:
+    """Return True if a sentinel has logged since this wall time that it was too late to freeze its groups."""
+    lines = (line for log in lab.glob(SENTINEL_LOGS) for line in log.read_text(errors="replace").splitlines())
+    return any(
+        datetime.fromisoformat(line.split()[0]).timestamp() >= since_s for line in lines if LATE_FREEZE_REASON in line
+    )
 
 
 def ends_of_logs(lab: Path) -> Iterator[tuple[str, str]]:
     """Yield a heading and the last lines of each log in the directory of a lab."""
-    patterns = ("node*/node.log", "node*/log/*.log", "node*/root/var/log/quorate/*.log")
-    for log in sorted(path for pattern in patterns for path in lab.glob(pattern)):
+    # A server for CI may keep only the beginning of a report, so the short logs of the sentinels come first.
+    patterns = (SENTINEL_LOGS, "node*/log/*.log", "node*/root/var/log/quorate/*.log")
+    for log in (path for pattern in patterns for path in sorted(lab.glob(pattern))):
         with contextlib.suppress(OSError), log.open(encoding="utf-8", errors="replace") as file:
             last = [line.rstrip()[:WIDTH] for line in deque(file, LINES if log.stem == "service" else FEW)]
             yield f"{log.relative_to(lab).parts[0]}: end of {log.name}", "\n".join(last)

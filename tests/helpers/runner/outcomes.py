@@ -13,6 +13,8 @@ from quorate.runtime.clock import boot_time_s
 WITH_REAL_NODES: Final = ("tests/demo/", "tests/lab/", "tests/packaging/")
 """The directories with tests on real nodes."""
 REASON_LENGTH: Final = 1500
+LATE_FREEZE: Final = ("late freeze", "yes")
+"""The property of a report that sets `Outcome.has_late_freeze`."""
 
 Result = Literal["passed", "skipped", "failed"]
 _BEST_FIRST: Final[tuple[Result, ...]] = ("passed", "skipped", "failed")
@@ -30,6 +32,8 @@ class Outcome(msgspec.Struct, frozen=True):
     """The lines of docs/conformance.md that the test shows."""
     reason: str = ""
     """The beginning of the report of its failure, or why it was skipped."""
+    has_late_freeze: bool = False
+    """True if the test has failed, and a node has logged during it that it was too late to freeze its groups."""
 
     @property
     def file(self) -> str:
@@ -67,7 +71,8 @@ class _Writer:
         if report.when == "teardown" or report.failed:  # a worker that crashes reports no teardown
             is_real = report.nodeid.startswith(WITH_REAL_NODES) and bool({"root", "etcd"} & report.keywords.keys())
             lines = tuple(str(line) for name, line in report.user_properties if name == "behaviour")
-            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines, reason))
+            is_late = LATE_FREEZE in map(tuple, report.user_properties)
+            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines, reason, is_late))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:

@@ -21,7 +21,7 @@ from promises import FINDINGS
 
 from quorate.runtime.clock import boot_time_s
 from runner.outcomes import Outcome, Result, read_outcomes
-from runner.stalls import Stall, read_stalls
+from runner.stalls import SHORTEST_STALL_S, Stall, read_stalls
 
 PYTEST: Final = (sys.executable, "-m", "pytest", "-q", "-rfE", "--tb=short")
 NICENESS: Final = 5
@@ -205,7 +205,12 @@ class Run:
             return {}
         stalls = sorted(read_stalls(self.stalls), key=lambda stall: stall.length_s)
         failed = [outcome for outcome in found.values() if outcome.result == "failed" and outcome.on_real_nodes]
-        return {one.test: stall for one in failed for stall in stalls if stall.is_within(one.began_s, one.ended_s)}
+        return {
+            one.test: stall
+            for one in failed
+            for stall in stalls
+            if stall.is_within(one.began_s, one.ended_s) and (stall.length_s >= SHORTEST_STALL_S or one.has_late_freeze)
+        }
 
     def _pytest(
         self, heading: str, arguments: Sequence[str], environment: Mapping[str, str], *, as_root: bool

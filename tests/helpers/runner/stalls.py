@@ -15,11 +15,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from quorate.core.authority.timings import DEFAULT_TIMINGS, FREEZE_DEADLINE_FRACTION
 from quorate.runtime.clock import boot_time_s
 
 SLEEP_S: Final = 0.02
 SHORTEST_STALL_S: Final = 0.25
 """With default timings, nodes suspect each other after 0.3 s without heartbeats, of which 0.1 s are the interval."""
+FREEZE_STALL_S: Final = FREEZE_DEADLINE_FRACTION * DEFAULT_TIMINGS.ending_s
+"""A node that stalls for this long at the end of its lease must kill the groups that it would otherwise freeze."""
 
 
 class Stall(NamedTuple):
@@ -65,7 +68,7 @@ def _measure(path: Path) -> None:
         while not has_ended:
             has_ended = bool(select.select([sys.stdin], [], [], SLEEP_S)[0])
             now_s, own_s = _own_time_s()
-            if (length_s := own_s - last_s - SLEEP_S) >= SHORTEST_STALL_S:
+            if (length_s := own_s - last_s - SLEEP_S) >= FREEZE_STALL_S:
                 file.write(f"{now_s} {length_s}\n")
                 _, own_s = _own_time_s()  # a slow disk is no stall of the machine
             last_s = own_s

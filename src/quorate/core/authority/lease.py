@@ -30,6 +30,7 @@ from quorate.core.authority.timings import (
 )
 
 LEASE_EXPIRED_REASON: Final = "the lease expired"
+LATE_FREEZE_REASON: Final = "this machine was too slow to freeze the resource hosts"
 
 
 @dataclass(frozen=True, slots=True)
@@ -521,10 +522,12 @@ class Lease:
         If it is too late to freeze, stop all groups. Frozen groups may resume later (design §4, rule 15).
         """
         self.lapsed_at = self.lease_until = self.run_until
-        if self.limits is not None and now < self._freeze_by:
+        if self.limits is not None:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
         if self.suspension is None:
             return self._revoke(LEASE_EXPIRED_REASON, now)
+        if now >= self._freeze_by:
+            return self._revoke(f"{LEASE_EXPIRED_REASON}, and {LATE_FREEZE_REASON}", now)
         return (
             FreezeGroups(
                 self.suspension.groups, self._freeze_by, self.lease_until + KILL_DEADLINE_FRACTION * self.ending_s

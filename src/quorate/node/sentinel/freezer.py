@@ -20,7 +20,7 @@ from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.static_routes import MAX_ROUTES, StaticRoute, list_static_routes, restore_routes
 from quorate.adapters.process import syscalls
 from quorate.adapters.process.proc import list_child_pids, process_state
-from quorate.core.authority.lease import FreezeGroups
+from quorate.core.authority.lease import LATE_FREEZE_REASON, FreezeGroups
 from quorate.core.authority.messages import GroupSuspendLimit
 from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, start_permission_path
@@ -98,7 +98,7 @@ class Freezer:
             if not cgroups.set_frozen(self._group, frozen=True):
                 raise FreezeFailed(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
-                raise FreezeFailed("this machine was too slow to freeze the resource hosts")
+                raise FreezeFailed(LATE_FREEZE_REASON)
             self._freeze_or_kill_programs()
             addresses = [held for held in self._handles.held if isinstance(held, AddressHandle)]
             routes = list_static_routes() if addresses else []
