@@ -174,7 +174,7 @@ async def test_session_of_an_administrator_ends_without_use_and_those_of_others_
 
 async def test_without_a_majority_people_can_sign_in_to_read(console: Console, monkeypatch: pytest.MonkeyPatch) -> None:
     await console.set_password("ann")
-    monkeypatch.setattr(executor, "COMMIT_TIMEOUT_S", 0.2)
+    monkeypatch.setattr(executor, "STORE_RETRY_PERIOD_S", 0.2)
     console.world.store.inject(*[Fault.UNAVAILABLE] * 200)
     answer = (await console.sign_in(name="ann", password=PASSWORD)).json()
     assert (answer["role"], answer["only_here"]) == ("viewer", True)

@@ -20,6 +20,7 @@ from quorate.control.groups.move import move_group
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.objects import show_group, show_node, show_resource
 from quorate.control.queries.status import cluster_status
+from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -408,6 +409,17 @@ async def test_read_waits_for_a_store_that_is_away_for_a_moment(world: NodeInMem
     await running(world)
     world.store.inject(Fault.UNAVAILABLE, Fault.UNAVAILABLE)
     assert not (await run(world, online(world))).changed
+
+
+@pytest.mark.usefixtures("in_virtual_time")
+@pytest.mark.parametrize("is_change", [True, False])
+async def test_command_waits_for_the_slower_elections_of_the_profile_wide(world: NodeInMemory, is_change: bool) -> None:
+    """After the pause of a virtual machine, etcd keeps a dead connection for 5 s, and may then need an election."""
+    await running(world)
+    world.timings = WIDE_TIMINGS
+    away_s = 5 + 2 * WIDE_TIMINGS.store_election_s
+    world.store.inject(*[Fault.UNAVAILABLE] * round(away_s / executor.STORE_RETRY_DELAY_S))
+    await (make_group(world, "other") if is_change else run(world, online(world)))
 
 
 async def test_command_reports_an_unreachable_store_and_an_unknown_outcome(

@@ -39,17 +39,11 @@ def _hang_until_taken_over(machines: Machines, beacons: Beacons, group: str) -> 
     machines.run(1, "systemctl enable --now quorate; sync")
 
 
-def _until_changes_are_accepted_steadily(machines: Machines) -> None:
-    """Wait until node 1 has refused no change for `CALM_S`. After a long pause it refuses some (weaknesses.md)."""
-    refused_at_s = machines.now_s()
-
-    def is_steady() -> bool:
-        nonlocal refused_at_s
-        if machines.try_quorate("cluster", "set", f"description={machines.now_s()}", on=1).returncode:
-            refused_at_s = machines.now_s()
-        return machines.now_s() - refused_at_s > CALM_S
-
-    machines.until("node 1 accepts every change again", is_steady)
+def _make_changes(machines: Machines) -> None:
+    """Make changes on node 1 for `CALM_S`. After a long pause, it once refused some of them."""
+    ends_s = machines.now_s() + CALM_S
+    while machines.now_s() < ends_s:
+        machines.quorate("cluster", "set", f"description={machines.now_s()}", on=1)
 
 
 def test_hanging_node_is_reset_before_its_group_starts_elsewhere(machines: Machines, beacons: Beacons) -> None:
@@ -96,7 +90,7 @@ def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less
     assert len(late) * STEP_S <= WIDE_TIMINGS.lease_s
     known = len(beacons.of("fenced"))
     machines.until("the group that needs fencing runs again", lambda: len(beacons.of("fenced")) > known)
-    _until_changes_are_accepted_steadily(machines)
+    _make_changes(machines)
 
 
 @pytest.mark.parametrize(

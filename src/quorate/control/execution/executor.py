@@ -17,6 +17,7 @@ from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
 from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_name, spec_to_dict
+from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, decode, replace
@@ -63,10 +64,11 @@ MAX_COMMIT_ATTEMPTS: Final = 100
 
 CACHE_CATCH_UP_TIMEOUT_S: Final = 5.0
 
-COMMIT_TIMEOUT_S: Final = 5.0
+COMMIT_TIMEOUT_S: Final = 3.0
+"""How long after the retry period a commit with an unknown outcome is still resent."""
 
 STORE_RETRY_PERIOD_S: Final = 2.0
-"""How long a change is retried while the store is unavailable, before it is refused.
+"""How long a change is retried while the store is unavailable, before it is refused (profile `default`).
 
 This also happens in a healthy cluster: during a leader election, or while one of two voters restarts for new keys."""
 
@@ -236,15 +238,20 @@ def _was_already_written(committed: CommitResult, change: Transaction[A]) -> boo
     return any(item.key in audit for item in committed.current)
 
 
+def _retry_period_s(context: Context) -> float:
+    """Return `STORE_RETRY_PERIOD_S`, lengthened in proportion if etcd's elections take longer than by default."""
+    return STORE_RETRY_PERIOD_S * max(1.0, context.timings.store_election_s / DEFAULT_TIMINGS.store_election_s)
+
+
 async def read_store(
     context: Context, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
 ) -> StoreSnapshot:
     """Read keys and prefixes from the store. Raise TemporarilyRefused if the store stays unavailable.
 
-    The read is retried for `STORE_RETRY_PERIOD_S` seconds. `timeout_s` applies to each attempt.
+    The read is retried for at least `STORE_RETRY_PERIOD_S` seconds. `timeout_s` applies to each attempt.
     """
     now = asyncio.get_running_loop().time
-    refuses_at_s = now() + STORE_RETRY_PERIOD_S
+    refuses_at_s = now() + _retry_period_s(context)
     while True:
         try:
             return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
@@ -261,9 +268,9 @@ def store_read_error(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefus
 
 async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
     now = asyncio.get_running_loop().time
-    unknown, refuses_at_s = False, now() + STORE_RETRY_PERIOD_S
+    unknown, refuses_at_s = False, now() + _retry_period_s(context)
     try:
-        async with asyncio.timeout(COMMIT_TIMEOUT_S):
+        async with asyncio.timeout_at(refuses_at_s + COMMIT_TIMEOUT_S):
             while True:
                 try:
                     return await context.store.commit(change.guards, change.writes)
