@@ -18,7 +18,7 @@ from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.container import AUTH_FILE
-from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport
+from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
 
@@ -157,6 +157,16 @@ def test_container_that_was_killed_with_its_host_is_replaced(
         service = next_host.connect()
         service.send(opened(archive, WAITS, environment=[f"NAME={BOX}"]), Online("r", 2))
         service.state(ReportedState.ONLINE)
+
+
+def test_killed_container_leaves_no_mount(host: HostUnderTest, archive: Path, directory: Path) -> None:
+    service = host.connect()
+    service.send(opened(archive, WAITS), Online("r", 1))
+    service.state(ReportedState.ONLINE)
+    service.send(Terminate("r", 1))
+    service.state(ReportedState.OFFLINE)
+    mounts = Path(f"/proc/{host.process.pid}/mounts").read_text().splitlines()
+    assert [mount for mount in mounts if str(directory) in mount] == []
 
 
 def test_end_of_a_container_is_a_failure_with_its_exit_code(host: HostUnderTest, archive: Path) -> None:

@@ -12,6 +12,7 @@ import re
 import resource
 import shlex
 from collections.abc import Iterator
+from pathlib import Path
 from typing import ClassVar, Final
 
 import msgspec
@@ -49,6 +50,8 @@ AUTH_FILE: Final = "~root/.config/containers/auth.json"
 _NEEDS_LOGIN: Final = re.compile(r"unauthorized|authentication required|access to the resource is denied")
 _REGISTRY: Final = re.compile(r"([^/]*[.:][^/]*|localhost)/")
 """The registry in the name of an image. A short name, such as nginx:1.27, has none."""
+_KEEP_MOUNTS_INSIDE: Final = '[ "$(readlink /proc/self/ns/mnt)" = "$0" ] || mount --make-rslave --make-rshared /'
+"""Stops mounts from propagating out of the sandbox, unless its mount namespace is the one in the first argument."""
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
@@ -187,6 +190,8 @@ class Container(SandboxedService):
             raise CannotComeOnlineAnywhere(f"the cluster decides about {', '.join(own)}; leave that out of options")
         await self._open_sandbox()
         try:
+            if settings.network == "host":  # otherwise Podman needs its mounts to remove firewall rules after a kill
+                await self._keep_mounts_inside()
             await self._ensure_image(settings)
             await self._run(settings)
         except CannotStart as problem:
@@ -195,6 +200,16 @@ class Container(SandboxedService):
             raise CannotComeOnlineHere(str(problem)) from problem
         self._left_processes = True
         await self.is_alive()  # the command may have exited immediately
+
+    async def _keep_mounts_inside(self) -> None:
+        """Let Podman's mounts end with the sandbox. A killed container would leave its /dev/shm on the node."""
+        assert self._sandbox is not None
+        argv = ("/bin/sh", "-c", _KEEP_MOUNTS_INSIDE, _own_mount_namespace())
+        result = await self._sandbox.call(
+            Program(arguments=argv, user="", uses_cluster=False), limit_ms=PODMAN_TIMEOUT_MS
+        )
+        if result.exit_code != 0:
+            self.context.log(f"Podman's mounts will stay if the container is killed: {result.error}", level="warning")
 
     async def _ensure_image(self, settings: Settings) -> None:
         has_image = ("image", "exists", settings.image)
@@ -296,3 +311,7 @@ def _ulimit_options() -> Iterator[str]:
     for name, number in (("nofile", resource.RLIMIT_NOFILE), ("nproc", resource.RLIMIT_NPROC)):
         soft, hard = resource.getrlimit(number)
         yield from ("--ulimit", f"{name}={soft}:{hard}")
+
+
+def _own_mount_namespace() -> str:
+    return str(Path("/proc/self/ns/mnt").readlink())
