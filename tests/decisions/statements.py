@@ -92,21 +92,28 @@ class Truth:
         return (now.last(resource, HOST_STATES, node) if self.is_up(node) else "") or "offline"
 
     def states(self, group: str, node: str) -> set[str]:
-        return {self.state(one.name, node) for one in self.members(group) if one.critical}
+        return {self.state(one.id, node) for one in self.members(group) if one.critical}
 
     def runs(self, group: str, node: str) -> bool:
         return self.states(group, node) == {"online"} and not self.times("cut off", node)
 
     def is_served(self, group: str) -> bool:
-        return any(self.runs(group, node) for node in self.nodes())
+        return any(self.runs(group, node) for node in self.nodes()) or bool(self.clone_nodes(group))
+
+    def clone_nodes(self, group: str) -> list[str]:
+        """Return the nodes on which an instance of a cloned group runs."""
+        return [node for node in self.nodes() if self.runs(self.instance(group, node), node)]
+
+    def instance(self, group: str, node: str) -> str:
+        return f"{group}@{node.removeprefix('n')}"
 
     def has_failed(self, group: str, node: str) -> bool:
         """Return True if the group has failed on the node now. A host reports "offline" after it has cleaned up."""
         kinds = ("online", "failed", "unable_to_stop")
-        return any(self.last(one.name, kinds, node) in kinds[1:] for one in self.members(group))
+        return any(self.last(one.id, kinds, node) in kinds[1:] for one in self.members(group))
 
     def ever_failed(self, group: str, node: str) -> bool:
-        return any(self.times("failed", one.name, node) for one in self.members(group))
+        return any(self.times("failed", one.id, node) for one in self.members(group))
 
     def last_stays(self, resource: str) -> dict[str, int]:
         """Return how often the resource has failed on each node since it last came there."""
@@ -160,7 +167,7 @@ class Truth:
         return clock in {f"{datetime.fromtimestamp(at_s, zone):%H:%M:%S}" for at_s in planned}
 
     def came_online(self, group: str, node: str) -> list[float]:
-        return self.times("online", self.members(group)[-1].name, node)
+        return self.times("online", self.members(group)[-1].id, node)
 
     def failures(self) -> list[float]:
         return [event.at_s for event in self.events if event.what in {"lost", "failed"}]
@@ -185,6 +192,15 @@ def _group_row(t: Truth, group: str, state: str, node: str) -> bool:
         "partly online": states == {"online", "offline"},
         "stopping": bool(states & {"stopping", "unable_to_stop"}),
     }.get(state, states == {"offline"} and not t.is_served(group))
+
+
+def _instance_row(t: Truth, instance: str, state: str, node: str) -> bool:
+    return state == ("online" if t.runs(instance, node) else "failed" if t.has_failed(instance, node) else "offline")
+
+
+def _lost_instances(t: Truth) -> set[str]:
+    started = (e for e in t.events if e.what == "online" and "@" in e.subject and t.times("lost", e.node))
+    return {t.instance(t.view.resources[e.subject.partition("@")[0]].record.group, e.node) for e in started}
 
 
 def _node_row(t: Truth, node: str, state: str, groups: str) -> bool:
@@ -263,7 +279,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"(?:(?:its group|it) is moving to|stopping on n\d+, then it starts on|→) {N}": lambda t, n: t.may_run(n),
     r"the group is stopping on {N}": lambda t, n: t.states(t.group, n) != {"offline"},
     r"^{R} of group {G}": lambda t, r, g: r in {one.name for one in t.members(g)},
-    r"^{R} of group \S+ runs on {N}": lambda t, r, n: t.state(r, n) == "online",
+    r"^{R} of group \S+ runs on {N}": lambda t, r, n: "online" in {t.state(r, n), t.state(t.instance(r, n), n)},
     r"^{R} of group \S+ is offline": lambda t, r: all(t.state(r, n) != "online" for n in t.nodes()),
     r"^{R} of group \S+ is (stopping|unable to stop) on {N}": lambda t, r, s, n: t.state(r, n) == s.replace(" ", "_"),
     r"^{R} of group \S+ has failed on {N}": lambda t, r, n: t.last(r, ("online", "failed"), n) == "failed",
@@ -310,7 +326,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"{Ns} (?:is|are) (?:one of several )?equally good": lambda t, ns: t.are_best(each(ns)),
     r"^\S+ runs on {N}.* equally good\.$": lambda t, n: t.are_best([n]),
     r"{N} (?:is|was) preferred owner number (\d+)": lambda t, n, rank: t.rank(n) == int(rank),
-    r"{N} is not a preferred owner": lambda t, n: not t.rank(n),
+    r"{N} (?:is|was) not a preferred owner": lambda t, n: not t.rank(n),
     r"the group returns to {N} only": lambda t, n: t.rank(n) == 1 and not t.runs(t.group, n),
     r"somebody moved the group, and {N} has not restarted": lambda t, n: (
         max(t.times("started", n)) < max(t.times("moved", t.group), default=0)
@@ -346,7 +362,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     r"no fence device can power off {Ns}": lambda t, ns: set(each(ns)) == set(t.nodes()),
     r"(\d+) of (\d+) nodes? up": lambda t, up, of: (int(up), int(of)) == (sum(map(t.is_up, t.nodes())), len(t.nodes())),
     r"(\d+) of (\d+) groups? online": lambda t, online, of: (
-        (int(online), int(of)) == (sum(map(t.is_served, t.view.groups)), len(t.view.groups))
+        (int(online), int(of)) == (sum(map(t.is_served, t.view.stored_groups)), len(t.view.stored_groups))
     ),
     r"(\d+) of (\d+) voters up, (\d+) needed; ([\w ]+)": _voters,
     r"voters up: (\d+) of (\d+)": lambda t, up, of: _voters(t, up, of, up, "none may fail"),
@@ -400,6 +416,17 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     r"start node {N}(?=;)": lambda t, n: not t.is_up(n),
     r"^  {N}  +node down$|for which the group waits: {N}": lambda t, *ns: not t.is_up("".join(ns)),
+    # cloned groups
+    r"{G}(?: runs on| works on|  +online  +online) +(\d+)(?: of (\d+))? nodes": lambda t, g, count, of: (
+        int(count) == len(t.clone_nodes(g)) and of in {"", str(len(t.nodes()))}
+    ),
+    r"^  {N}  +(online|offline|failed)  ": lambda t, n, state: _instance_row(t, t.instance(t.group, n), state, n),
+    r"it was started as an instance{T}": lambda t, at: t.is_time(at, t.came_online(t.group, "")[:1]),
+    r"instances? (.+?) (?:was|were) lost": lambda t, gs: set(each(gs)) == _lost_instances(t),
+    r"resource ([\w-]+@\d)/\S+ failed \(.*?\) on node {N}": lambda t, g, n: t.ever_failed(g, n),
+    r"resource {R} on {N}: ": lambda t, r, n: t.times("failed", t.instance(r, n), n),
+    r"quorate (?:explain group|group start|logs) ([\w-]+@\d)": lambda t, g: t.ever_failed(g, ""),
+    r"no group had to move": lambda t: not _lost_instances(t),
     # what would help
     r"(?:start|if) {Ns} (?:on its machine|again|is certainly off)|start {Ns}$": lambda t, *ns: (
         not any(map(t.is_up, each("".join(ns))))
@@ -460,7 +487,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
 @cache
 def _patterns(groups: frozenset[str]) -> tuple[re.Pattern[str], list[tuple[re.Pattern[str], Callable[..., object]]]]:
     """Return what must be part of a statement, and the statements, for a cluster with these groups."""
-    node, group = r"\bn\d+\b", rf"(?<![\w/.-])(?:{'|'.join(sorted(groups)) or '@'})(?![\w/-]|\.\w)"
+    node, group = r"\bn\d+\b", rf"(?<![\w/.-])(?:{'|'.join(sorted(groups)) or '@'})(?![\w/@-]|\.\w)"
     gaps = {
         "{N}": f"({node})",
         "{Ns}": rf"((?:nodes? )?{node}(?:(?:, | and | or )(?:node )?{node})*)",
@@ -478,6 +505,7 @@ def _patterns(groups: frozenset[str]) -> tuple[re.Pattern[str], list[tuple[re.Pa
 def findings(command: str, lines: list[str], truth: Truth) -> Iterator[str]:
     """Yield each statement in the output of a command that is false, or that this module does not understand."""
     must_be_checked, claims = _patterns(frozenset(truth.view.groups))
+    command, *lines = (re.sub(r"@n(\d)", r"@\1", line) for line in (command, *lines))  # the ids of instances
     subject = command.rpartition(" ")[2]
     group = truth.view.resources[subject].record.group if subject in truth.view.resources else subject
     began = re.search(r"began (.{19}) UTC", "\n".join(lines))

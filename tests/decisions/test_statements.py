@@ -30,6 +30,7 @@ def test_every_statement_about_nodes_groups_and_times_is_true(path: Path) -> Non
 
 
 TWO_NODES = "node_fails_and_its_groups_go_to_two_nodes"
+CLONES = "cloned_group_loses_a_node"
 WRONG = [
     (TWO_NODES, "incident show", "node n3 and group wiki on node n1", "node n1 and group wiki on node n3"),
     (
@@ -56,6 +57,10 @@ WRONG = [
     ("node_fails", "explain node n1", "It runs web", "It has no groups"),
     ("node_fails", "status", "none may fail", "1 more voter may fail"),
     ("node_fails", "status", "start node n2", "start node n3"),
+    (CLONES, "incident show", "instances api@n2 and proxy@n2 were lost", "no group had to move"),
+    (CLONES, "incident show", "instances api@n2 and proxy@n2 were lost", "instance api@n2 was lost"),
+    (CLONES, "status", "2 of 3 nodes  1", "3 of 3 nodes  1"),
+    (CLONES, "explain group api", "n3    online ", "n3    offline"),
     ("node_is_shut_down", "explain group web", "was stopped", "failed"),
     ("failed_node_is_back_on_the_next_day", "explain group web", " on 15 Jan", ""),
     ("failed_node_is_back_on_the_next_day", "explain group web", "17:07", "08:07"),

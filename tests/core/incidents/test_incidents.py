@@ -255,7 +255,7 @@ def test_loss_of_a_node_without_groups_is_an_incident_that_ends_immediately() ->
     seen = Watched()
     seen.down(3, 1.0)
     assert seen.one().summary.startswith(
-        "node n3 failed (it was unreachable until its lease expired); no group was affected"
+        "node n3 failed (it was unreachable until its lease expired); no group had to move"
     )
 
 

@@ -105,6 +105,12 @@ def _format_groups(affected_groups: list[AffectedGroup]) -> str:
     return ("group " if len(affected_groups) == 1 else "groups ") + join_names([one.name for one in affected_groups])
 
 
+def _describe_lost_instances(names: list[str]) -> str:
+    if len(names) > MAX_GROUP_NAMES_IN_SUMMARY:
+        return f"{len(names)} instances of cloned groups were lost"
+    return f"instance {names[0]} was lost" if len(names) == 1 else f"instances {join_names(names)} were lost"
+
+
 MAX_GROUPS_PER_INCIDENT = 500
 
 
@@ -130,6 +136,8 @@ class OpenIncident:
     timeline: IncidentTimeline = field(default_factory=IncidentTimeline)
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
+    lost_instances: list[str] = field(default_factory=list)
+    """The names of the clone instances on these nodes. An instance never moves, so the incident waits for none."""
     resumed: dict[int, LeaseGapReport] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     kept_running: set[int] = field(default_factory=set)
@@ -231,7 +239,9 @@ class OpenIncident:
             )
             end = " and resumed" if others else ", none was restarted"
             outcomes.insert(0, suspended + (f", and a resource of {join_names(failed)} failed" if failed else end))
-        return "; ".join((self._cause(view), *(outcomes or ["no group was affected"])))
+        if self.lost_instances:
+            outcomes.append(_describe_lost_instances(sorted(self.lost_instances)))
+        return "; ".join((self._cause(view), *(outcomes or ["no group had to move"])))
 
     def _cause(self, view: ClusterView) -> str:
         if self.cause == "resource_failed":

@@ -36,7 +36,7 @@ from quorate.model.base import MutableState, replace
 from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.monitoring.incident import Incident
-from quorate.model.resources.clones import INSTANCE_SEPARATOR
+from quorate.model.resources.clones import INSTANCE_SEPARATOR, strip_instance_suffix
 from quorate.model.resources.workload import (
     FAILED_STATES,
     Assignment,
@@ -222,14 +222,18 @@ class IncidentRecorder:
             made.timeline.add(seen.at_s, node_name(view, seen.author), "suspects", suspect=lost)
         made.timeline.add(now_s, lost, "declared_down", proof=proof_text)
         for group, now in self._owned.items():
-            if now.owner != member.node or now.incarnation != member.incarnation or group not in view.groups:
+            if now.owner != member.node or now.incarnation != member.incarnation or now.phase == "hold":
                 continue
-            if not should_group_be_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
+            stored = strip_instance_suffix(group)  # the same change may have removed the instance
+            if stored not in view.groups or not should_group_be_online(view.intent(stored)):
+                continue
+            name = view.groups[stored].record.name
+            if is_clone_instance(group):
+                made.lost_instances.append(f"{name}{INSTANCE_SEPARATOR}{lost}")
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
             movable_since_s = now_s if fencing_shortfall(view, group) is None else None
-            name = view.groups[group].record.name
             made.add_group(AffectedGroup(group, name, member.node, member.node, movable_since_s, now.number))
         self._open[made.id] = made
 
