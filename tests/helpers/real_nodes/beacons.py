@@ -77,14 +77,14 @@ class Beacons:
         file: str = "",
         proof: str = "",
         once: bool = True,
-        of_disk: str = "",
+        of_disk: Sequence[str] = (),
     ) -> Report:
         """Start a group on a node, with options of `quorate add`. Each step is first synced to `file`."""
         self.groups[group] = once
         program = ("--program", f"{_PATH} {group} {file}".strip(), "user=root")
         self.machines.quorate("add", group, *program, *options, "--no-start")
         if of_disk:
-            self.machines.quorate("resource", "set", f"{group}/disk", of_disk)
+            self.machines.quorate("resource", "set", f"{group}/disk", *of_disk)
         if proof:
             self.machines.quorate("group", "set", group, f"required_proof={proof}")
         self.machines.quorate("group", "start", group, "--to", f"node{node}", "--wait")

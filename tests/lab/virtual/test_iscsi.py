@@ -1,12 +1,13 @@
-"""Two nodes with disks on iSCSI: a quorum disk, and an NFS share with the kernel's client.
+"""Two nodes with disks on iSCSI: a quorum disk, and shares with the kernel's clients for NFS and SMB.
 
-Machine 3 is the kernel's iSCSI target, and also the client of the share.
+Machine 3 is the kernel's iSCSI target, the client of the shares, and an SMB server for a mount of the nodes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import partial
+from pathlib import Path
 
 import pytest
 from promises import check_nothing_lost, check_one_owner
@@ -72,6 +73,27 @@ while True:
         print(errno.errorcode[problem.errno], flush=True)
     time.sleep(0.2)
 """
+PASSWORD = "open, sesame"
+"""A comma would end the password in the options of a mount."""
+SMB_SERVER = f"""
+useradd files; install -d -o files /srv/office
+printf '%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -sa files
+printf '%s\\n' [office] 'path = /srv/office' 'read only = no' >>/etc/samba/smb.conf
+systemctl start smbd
+"""
+SMB_WRITER = """
+import itertools, os, time
+file = None
+for number in itertools.takewhile(lambda _: not os.path.exists("/run/enough"), itertools.count()):
+    try:
+        file = file or os.open("/mnt/smb/lines", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
+        os.write(file, b"%d\\n" % number)
+        print(number, flush=True)
+    except OSError as problem:
+        print(problem, flush=True)
+        file = None
+    time.sleep(0.2)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -119,6 +141,58 @@ def test_reboot_of_the_holder_hands_over_both_disks_before_iscsi_stops(machines:
     beacons.check_file("rebooted", other, "/srv/data/more")
     ends = machines.run(holder, "journalctl -b -1 -o cat _PID=1")
     assert ends.index("Stopped quorate.service") < ends.index("Stopping open-iscsi.service")
+
+
+def test_cifs_mount_with_a_password_moves_and_fails_over(machines: Machines, beacons: Beacons, tmp_path: Path) -> None:
+    holder, other = machines.holder_and_other()
+    machines.run(3, SMB_SERVER)
+    (tmp_path / "password").write_text(PASSWORD)
+    mount = ("--disk", "//10.77.5.3/office", "--mount-point", "/srv/office", "--file-system", "cifs")
+    login = ("--set", "options=username=files", "--secret-file", f"password={tmp_path}/password")
+    beacons.add("office", holder, *mount, file="/srv/office/steps", of_disk=login)
+    machines.quorate("group", "move", "office", "--to", f"node{other}", "--wait")
+    beacons.until_on("office", other)
+    check_no_false_warning(machines.try_quorate, "office")
+    assert "office" not in machines.run(holder, "cat /proc/mounts")
+    machines.lab.partition(other, "others", networks=("a", "b", "san1"))
+    beacons.until_on("office", holder, 180)
+    machines.restore()
+    beacons.keeps_running(beacons.of("office")[-1], WIDE_TIMINGS.lease_s)
+    beacons.check_file("office", 3, "/srv/office/steps")
+
+
+def test_smb_client_keeps_its_mount_and_data_through_a_move_and_a_power_loss(
+    machines: Machines, beacons: Beacons, tmp_path: Path
+) -> None:
+    def written() -> list[str]:
+        return [line for line in machines.run(3, "cat /run/writer.out").splitlines() if line.isdigit()]
+
+    def until_it_writes() -> None:
+        before = len(written())
+        machines.until("the client writes", lambda: len(written()) > before + 5, 300)
+
+    for node in (1, 2):
+        machines.run(node, "useradd --uid 2000 ann; sync")
+    (tmp_path / "users").write_text(f"ann={PASSWORD}\n")
+    share = ("--smb", "/srv/data/public", "--secret-file", f"users={tmp_path}/users", "--address", "10.77.9.81/24")
+    machines.run(1, f"mkfs.ext4 -qF {DATA}")
+    machines.quorate("add", "smb", *share, "--disk", DATA, "--mount-point", "/srv/data", "--no-start")
+    beacons.groups["smb"] = True  # the fixture deletes the group
+    machines.quorate("group", "start", "smb", "--to", "node1", "--wait")
+    machines.run(1, "chown ann /srv/data/public")
+    check_no_false_warning(machines.try_quorate, "smb")
+    machines.run(3, f"mkdir /mnt/smb; PASSWD='{PASSWORD}' mount -t cifs -o username=ann //10.77.9.81/smb /mnt/smb")
+    start = "systemd-run -u writer -p StandardOutput=file:/run/writer.out python3 -IS /run/writer.py"
+    machines.run(3, f"cat >/run/writer.py; touch /run/writer.out; {start}", text=SMB_WRITER)
+    until_it_writes()
+    machines.quorate("group", "move", "smb", "--to", "node2", "--wait")
+    until_it_writes()
+    machines.lab.power_off(2)
+    until_it_writes()
+
+    print(machines.run(3, "touch /run/enough; grep -v '^[0-9]*$' /run/writer.out || true"))
+    machines.until("the client has ended", lambda: machines.attempt(3, "umount /mnt/smb").returncode == 0)
+    check_nothing_lost(set(written()) - set(machines.run(1, "cat /srv/data/public/lines").splitlines()))
 
 
 def test_nfs_client_keeps_its_lock_and_data_through_a_move_and_a_power_loss(machines: Machines) -> None:

@@ -58,7 +58,7 @@ def disk(machines: Machines) -> WrittenDisk:
 
 
 def add_shared(beacons: Beacons, node: int) -> None:
-    beacons.add("shared", node, *SHARED, file=STEPS, of_disk=TIMEOUT)
+    beacons.add("shared", node, *SHARED, file=STEPS, of_disk=(TIMEOUT,))
 
 
 def test_groups_on_drbd_and_iscsi_survive_an_outage_of_ten_seconds(disk: WrittenDisk, beacons: Beacons) -> None:

@@ -217,3 +217,12 @@ def test_child_outside_of_the_cgroup_ends_the_suspension(node: Node, *, has_many
         stack.callback(done.set)
         with pytest.raises(FreezeFailed, match="has left the cgroup"):
             node.suspend()
+
+
+def test_child_that_leaves_the_cgroup_later_ends_the_suspension(node: Node) -> None:
+    node.suspend()
+    assert node.settle() == BOTH
+    node.check()
+    (node.group / "cgroup.procs").write_text(str(os.getpid()))  # the parent of both programs
+    with pytest.raises(FreezeFailed, match="has left the cgroup"):
+        node.check()
