@@ -10,13 +10,15 @@ from pathlib import Path
 
 import pytest
 from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
+from promises import check_nothing_lost
 from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
+from real_nodes.fenced_clusters import PSQL
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT
-from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP
+from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP, ClientCommands, WriteLoad
 from quorate.node.etcd.release_check import read_binary_version
 
 pytestmark = [
@@ -120,6 +122,21 @@ def sql(lab: Lab, statement: str) -> str:
     return execute(lab, 1, f'timeout 60 psql -U postgres -XAtq -h {TEST_VIRTUAL_IP} -c "{statement}"').strip()
 
 
+@contextlib.contextmanager
+def every_commit_succeeds(lab: Lab, table: str) -> Iterator[None]:
+    """Let clients write into a new table during this block. No commit may fail or get lost."""
+    sql(lab, f"CREATE TABLE {table} (number int)")
+    commands = ClientCommands(
+        write=f'sleep 0.1; {PSQL} "INSERT INTO {table} VALUES ($NUMBER)"', read=f'{PSQL} "TABLE {table}"'
+    )
+    with WriteLoad(lab, commands, TEST_VIRTUAL_IP) as clients:
+        assert clients.can_write()
+        yield
+        assert clients.can_write()
+    check_nothing_lost(clients.lost_writes())
+    assert set(range(1, max(clients.acknowledged))) - clients.acknowledged == set()
+
+
 @pytest.mark.parametrize("release", RELEASES)
 def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
     release: str, tmp_path: Path, newer: Path
@@ -152,9 +169,10 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
         execute(lab, 1, "redis-cli -e set a 7")
         for number in (3, 2, 1):
             started = sql(lab, "SELECT pg_postmaster_start_time()")
-            install(lab, number, newer)
-            execute(lab, number, "quorate node upgrade --wait")
-            until_replicated(lab)
+            with every_commit_succeeds(lab, f"load{number}"):
+                install(lab, number, newer)
+                execute(lab, number, "quorate node upgrade --wait")
+                until_replicated(lab)
             assert sql(lab, "SELECT pg_postmaster_start_time()") == started
             if number == 3:
                 execute(lab, 1, "quorate group move cache --to node3 --wait")

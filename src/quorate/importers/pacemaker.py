@@ -171,7 +171,7 @@ class _ResourceReader:
         )
         for primitive, resource in made:
             resource.draft.depends_on += group.members[-1:] if in_order else []
-            self._add_member(name, group, primitive, resource)
+            self._add_member(group, primitive, resource)
             self.members[primitive.id] = replace(member, first=(resource.name,), last=(resource.name,))
         names = tuple(group.members)
         for whole in (one for one in dict.fromkeys((outer, element)) if one.tag != "primitive"):
@@ -205,7 +205,7 @@ class _ResourceReader:
         if made.draft.type == REPLICATED_DISK_TYPE:
             self.disks[made.name] = primitive.parameters()["drbd_resource"].value
         name, group = self._new_group(clone)
-        self._add_member(name, group, primitive, made)
+        self._add_member(group, primitive, made)
         for own in (primitive.id, clone.take("id")):
             self.members[own] = ConvertedResource((made.name,), (made.name,), replicated=True)
         self._report.mark_imported(clone, f"group {name}, which runs where the primary is")
@@ -219,14 +219,15 @@ class _ResourceReader:
         self.drafts.groups[name] = DraftGroup(element)
         return name, self.drafts.groups[name]
 
-    def _add_member(self, name: str, group: DraftGroup, primitive: Primitive, made: ResourceBuilder) -> None:
+    def _add_member(self, group: DraftGroup, primitive: Primitive, made: ResourceBuilder) -> None:
         group.members.append(made.name)
         import_meta_attributes(made, primitive.meta(), group, len(self.nodes))
         import_operations(made, primitive, self._default_timeout)
         group.demand.update(
             read_utilization(self._report, primitive.utilization(), used=uses_utilization(self.options))
         )
-        self._report.mark_imported(primitive.element, f"resource {made.name} in group {name} ({made.draft.type})")
+        # A colocation can still merge its group into another one, so the report does not name the group.
+        self._report.mark_imported(primitive.element, f"resource {made.name} ({made.draft.type})")
 
 
 # Converts Pacemaker's alert agents into alert receivers. Both run a program on the node that detects an event.
