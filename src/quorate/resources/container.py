@@ -36,6 +36,7 @@ from quorate.resources.shared_properties import (
 )
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import Proxy
+from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
@@ -50,8 +51,7 @@ AUTH_FILE: Final = "~root/.config/containers/auth.json"
 _NEEDS_LOGIN: Final = re.compile(r"unauthorized|authentication required|access to the resource is denied")
 _REGISTRY: Final = re.compile(r"([^/]*[.:][^/]*|localhost)/")
 """The registry in the name of an image. A short name, such as nginx:1.27, has none."""
-_KEEP_MOUNTS_INSIDE: Final = '[ "$(readlink /proc/self/ns/mnt)" = "$0" ] || mount --make-rslave --make-rshared /'
-"""Stops mounts from propagating out of the sandbox, unless its mount namespace is the one in the first argument."""
+_KEEP_MOUNTS_INSIDE: Final = read_script(__file__, "keep-mounts-inside")
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
@@ -204,7 +204,7 @@ class Container(SandboxedService):
     async def _keep_mounts_inside(self) -> None:
         """Let Podman's mounts end with the sandbox. A killed container would leave its /dev/shm on the node."""
         assert self._sandbox is not None
-        argv = ("/bin/sh", "-c", _KEEP_MOUNTS_INSIDE, _own_mount_namespace())
+        argv = shell_command(_KEEP_MOUNTS_INSIDE, _own_mount_namespace())
         result = await self._sandbox.call(
             Program(arguments=argv, user="", uses_cluster=False), limit_ms=PODMAN_TIMEOUT_MS
         )

@@ -416,7 +416,7 @@ async def test_read_waits_for_a_store_that_is_away_for_a_moment(world: NodeInMem
 async def test_command_waits_for_the_slower_elections_of_the_profile_wide(world: NodeInMemory, is_change: bool) -> None:
     """After the pause of a virtual machine, etcd keeps a dead connection for 5 s, and may then need an election."""
     await running(world)
-    world.timings = WIDE_TIMINGS
+    await world.put((keys.SPEC_CLUSTER, replace(world.view.cluster_spec, profile="wide")))
     away_s = 5 + 2 * WIDE_TIMINGS.store_election_s
     world.store.inject(*[Fault.UNAVAILABLE] * round(away_s / executor.STORE_RETRY_DELAY_S))
     await (make_group(world, "other") if is_change else run(world, online(world)))

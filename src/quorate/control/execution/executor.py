@@ -18,6 +18,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_name, spec_to_dict
 from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.network.discovery import timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, decode, replace
@@ -240,7 +241,8 @@ def _was_already_written(committed: CommitResult, change: Transaction[A]) -> boo
 
 def _retry_period_s(context: Context) -> float:
     """Return `STORE_RETRY_PERIOD_S`, lengthened in proportion if etcd's elections take longer than by default."""
-    return STORE_RETRY_PERIOD_S * max(1.0, context.timings.store_election_s / DEFAULT_TIMINGS.store_election_s)
+    election_s = timings_of(context.view.cluster_spec).store_election_s  # a worker has only the cache
+    return STORE_RETRY_PERIOD_S * max(1.0, election_s / DEFAULT_TIMINGS.store_election_s)
 
 
 async def read_store(
