@@ -27,6 +27,8 @@ START_SCANS: Final = 8
 TICKS_PER_SCAN: Final = 4
 SCANS_PER_PROCESS_LIST: Final = 6
 """Listing the processes is the costly part of a scan, so most scans reuse the last list."""
+START_SCANS_PER_PROCESS_LIST: Final = 3
+"""The same for a new resource. Its last list comes one scan before `START_SCANS`, because a port needs two scans."""
 HANG_S: Final = 8.0
 """How long a process must be stopped, or a client must wait. Less than the time between two scans."""
 MAX_PORTS: Final = 32
@@ -67,7 +69,8 @@ class ProcessWatch:
     def _own_listeners(self, listeners: Mapping[str, Listener], ephemeral: range) -> list[Listener]:
         is_starting, new = self.scans <= START_SCANS, listeners.keys() - self._is_own.keys()
         has_new_port = any(listeners[name].port not in ephemeral for name in new)
-        if is_starting or has_new_port or self.scans % SCANS_PER_PROCESS_LIST == 0:
+        scans_per_list = START_SCANS_PER_PROCESS_LIST if is_starting else SCANS_PER_PROCESS_LIST
+        if has_new_port or self.scans % scans_per_list == 1:
             previous, self._pids = self._pids, self._list_pids()
             if new or (is_starting and self._pids != previous):
                 files = {name for pid in self._pids for name in open_files(pid)}

@@ -9,6 +9,11 @@ import contextlib
 import io
 import os
 from pathlib import Path
+from typing import Final
+
+_PROC: Final = Path("/proc")
+_HAS_CHILDREN_FILES: Final = Path("/proc/thread-self/children").exists()
+"""These files need CONFIG_PROC_CHILDREN."""
 
 
 def stat_fields(pid: int) -> list[str]:
@@ -16,7 +21,8 @@ def stat_fields(pid: int) -> list[str]:
 
     Raises OSError if there is no such process.
     """
-    return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].decode().split()
+    with io.FileIO(f"/proc/{pid}/stat") as file:
+        return file.readall().rpartition(b")")[2].decode().split()
 
 
 def process_state(pid: int) -> str:
@@ -36,8 +42,8 @@ def list_child_pids(parents: set[int]) -> list[int]:
     for pid in parents:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             threads += [f"/proc/{pid}/task/{name}" for name in os.listdir(f"/proc/{pid}/task")]  # noqa: PTH208 - faster
-    others = Path("/proc").stat().st_nlink - len(parents)  # /proc has one link for each process
-    if len(threads) > others or not Path("/proc/thread-self/children").exists():  # needs CONFIG_PROC_CHILDREN
+    others = _PROC.stat().st_nlink - len(parents)  # /proc has one link for each process
+    if len(threads) > others or not _HAS_CHILDREN_FILES:
         return _search_children(parents)
     found: list[int] = []
     for thread in threads:
