@@ -4,6 +4,7 @@
 
 Each release runs its own `outages.py` and `idle.py`, with the libraries and the etcd of this environment. The releases
 take turns, because the speed of a computer changes within minutes. Each figure is the median of the rounds.
+If Pacemaker is installed, one of its idle nodes is measured after each round.
 """
 
 from __future__ import annotations
@@ -25,9 +26,10 @@ from figures import LEFT_OUT, exit_status, report, sized
 RELEASE_1_0_0: Final = "8c715fb4f5333702dd525db3ca9f42c1caa239b6"
 MAX_PERCENT: Final = 110.0
 TIMEOUT_S: Final = 600.0
+IDLE_S: Final = sized("15", "1")
 OPTIONS: Final = {
     "outages.py": ("--only", "power,move", "--runs", sized("5", "1")),
-    "idle.py": ("--groups", "0", "--seconds", sized("15", "1")),
+    "idle.py": ("--groups", "0", "--seconds", IDLE_S),
 }
 SERVER_START: Final = "start of the web server alone"
 OUTAGES: Final = {
@@ -64,6 +66,13 @@ def measure(python: Path, benchmarks: Path) -> dict[str, float]:
     return found | {name: found[name] + found[SERVER_START] for name in OUTAGES.values()}
 
 
+def measure_pacemaker() -> dict[str, float]:
+    """Return the figures of an idle node of Pacemaker by name; none if it is not installed."""
+    figures, problem = run(DIRECTORY / "pacemaker.py", ("--only-idle", "--seconds", IDLE_S), TIMEOUT_S)
+    assert not problem or problem.startswith(LEFT_OUT), f"pacemaker.py: {problem}"
+    return {one.name: one.value for one in figures}
+
+
 def main() -> None:
     """Run the benchmark."""
     parser = argparse.ArgumentParser()
@@ -77,6 +86,7 @@ def main() -> None:
         print(f"{LEFT_OUT}this clone has no commit {options.commit}")
         return
     values = {"earlier": defaultdict[str, list[float]](list), "now": defaultdict[str, list[float]](list)}
+    pacemaker = list[dict[str, float]]()
     with TemporaryDirectory(prefix="quorate-release-") as made:
         turns = [
             ("earlier", unpack(archive.stdout, Path(made)), Path(made, "bench")),
@@ -86,6 +96,7 @@ def main() -> None:
             for release, python, benchmarks in reversed(turns) if number % 2 else turns:
                 for name, value in measure(python, benchmarks).items():
                     values[release][name].append(value)
+            pacemaker.append(measure_pacemaker())
 
     def compare(what: str, name: str, unit: str, less: float = 0.0, target: float | None = None) -> None:
         earlier, now = ([value - less for value in figures[name]] for figures in values.values())
@@ -98,6 +109,8 @@ def main() -> None:
         compare(what, name, "ms", start_ms, MAX_PERCENT)
     for what, (name, unit) in IDLE.items():
         compare(f"idle node, {what}", f"node3 (idle) [default]: {name}", unit)
+        if (key := f"node3 (idle) [Pacemaker]: {name}") in pacemaker[0]:
+            report(f"idle node of Pacemaker, {what}", median(one[key] for one in pacemaker), unit)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
     sudo .venv/bin/python bench/pacemaker.py [--runs 5] [--seconds 20] [--writes 400] [--groups 500]
     sudo .venv/bin/python bench/pacemaker.py --silences 2,10,50
     sudo .venv/bin/python bench/pacemaker.py --defaults [--runs 5]
+    sudo .venv/bin/python bench/pacemaker.py --only-idle [--seconds 20]
 
 Each figure has the name and the definition that it has in `cold_start.py`, `idle.py`, `writes.py`, `outages.py` or
 `many_groups.py`. In these names, the node that "leads the store" is Pacemaker's designated controller (DC).
@@ -317,6 +318,7 @@ def main() -> None:
     parser.add_argument("--groups", type=int, default=sized(500, 3))
     parser.add_argument("--silences")
     parser.add_argument("--defaults", action="store_true")
+    parser.add_argument("--only-idle", action="store_true")
     options = parser.parse_args()
     require("Pacemaker", ("pacemakerd", "crm_mon", "corosync"), "pacemaker pacemaker-cli-utils corosync")
     with machines(LAB) as scenario:
@@ -329,6 +331,8 @@ def main() -> None:
             return cluster.measure_silences([float(one) for one in options.silences.split(",")])
         report("from nothing to three nodes that can run groups [Pacemaker], median", took_s, "s", note="1 run")
         cluster.measure_idle(options.seconds)
+        if options.only_idle:
+            return None
         cluster.measure_writes(options.writes)
         cluster.measure_outages(options.runs)
         return cluster.measure_groups(options.groups)
