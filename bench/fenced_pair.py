@@ -7,7 +7,7 @@ times include the start of the web server, and the mount of a file system on a s
 
 Pacemaker has `two_node`, a token time of 1 s, the same devices, and a `priority-fencing-delay` of 5 s, which is the
 shortest turn of a fenced pair. `--disk-runs` measures the same group among three nodes, where nobody needs that delay.
-`QUORATE_TEST_PROFILE=fast` chooses that profile.
+To measure Quorate with the profile `fast`, set `QUORATE_TEST_PROFILE=fast`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The steps of the page about migration, for a PostgreSQL database with a virtual IP and fence devices."""
+"""Migrate a PostgreSQL database, its virtual IP and fence devices from Pacemaker, as the manual describes."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ class Outcome(msgspec.Struct, frozen=True):
     reason: str = ""
     """The beginning of the report of its failure, or why it was skipped."""
     has_late_freeze: bool = False
-    """True if the test has failed, and a node has logged during it that it was too late to freeze its groups."""
+    """True if the test has failed, and a node has missed its freeze deadline during the test."""
 
     @property
     def file(self) -> str:

@@ -22,7 +22,7 @@ SLEEP_S: Final = 0.02
 SHORTEST_STALL_S: Final = 0.25
 """With default timings, nodes suspect each other after 0.3 s without heartbeats, of which 0.1 s are the interval."""
 FREEZE_STALL_S: Final = FREEZE_DEADLINE_FRACTION * DEFAULT_TIMINGS.ending_s
-"""A node that stalls for this long at the end of its lease must kill the groups that it would otherwise freeze."""
+"""If a node stalls for this long when its lease expires, it kills its groups instead of freezing them."""
 
 
 class Stall(NamedTuple):

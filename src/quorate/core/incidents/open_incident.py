@@ -137,7 +137,7 @@ class OpenIncident:
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
     lost_instances: list[str] = field(default_factory=list)
-    """The names of the clone instances on these nodes. An instance never moves, so the incident waits for none."""
+    """The names of the clone instances that ran on the lost nodes. They do not fail over, so they are not tracked."""
     resumed: dict[int, LeaseGapReport] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     kept_running: set[int] = field(default_factory=set)
