@@ -24,6 +24,7 @@ from quorate.core.authority.step_context import (
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.base import replace
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.records import CommitResult, StoreSnapshot
 from quorate.model.resources.workload import ResourceState
 from quorate.node.daemon.decisions.loop import MAX_STEP_INTERVAL_S, DaemonStateMachine
@@ -73,6 +74,8 @@ class SimService:
         self.loop: DaemonStateMachine | None = None
         self.generation = 0
         self.watched_revision = 0
+        self.software = LOCAL_SOFTWARE_INFO
+        """The release that the next daemon reports."""
         self.cpu = Cpu(machine.timeline, 0.0)
         """Each step is a piece of work. Scenarios set its cost."""
         self._machine = machine
@@ -116,6 +119,7 @@ class SimService:
             lease_change=parts.lease_change,
             keep_running=parts.keep_running,
         )
+        membership.software = self.software
         membership.paces = self._options.paces(machine.number)
         ahead_s = (machine.number - 1) * self._options.wall_step_s
         self.loop = parts.service(membership, wall_s=lambda: self._timeline.wall_s + ahead_s, now=machine.clock())

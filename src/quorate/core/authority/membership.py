@@ -93,13 +93,13 @@ class Membership:
         self.software = LOCAL_SOFTWARE_INFO
         """The software that this node runs, as reported in its join request."""
         self.compatible = True
-        """True if this release supports the cluster's functional level. If not, the node neither joins nor forms."""
+        """True if this release supports the cluster's functional level. If not, the node leaves and stays out."""
         self.may_form = True
         """False if this node may only join an active cluster and must not form one (PreventQuorum)."""
         self.links_up = True
         """False while network links are still coming up after a start. The node forms no cluster until then."""
         self._given_up = ""
-        """The incarnation that this node ends voluntarily, because one of its resources cannot be stopped."""
+        """The incarnation that this node ends voluntarily, for example because a resource cannot be stopped."""
         self._incarnation_began_at = now
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
@@ -264,6 +264,8 @@ class Membership:
         replaced = me is not None and me.record.incarnation == self.incarnation and me.record.state == "down"
         suspicion = me.record.suspicion if me is not None and self.is_up(view) else None
         must_leave = suspicion is not None and suspicion.must_leave
+        if self.is_up(view) and not self.compatible:
+            self.give_up()  # the functional level was raised while this node joined with an older release
         if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
             self.give_up()  # after a stall, a sentinel can report an expired lease that it has not revoked yet
             if self._order.end_all and context.sentinel_confirmed(self._order.serial):
