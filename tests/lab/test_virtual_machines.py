@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from foreign_configurations import cib, primitive
 from kit_cases import LIBVIRT
 from real_nodes.made_labs import namespaced, quorate, quorate_output
 from real_nodes.readiness import check_no_false_warning
@@ -25,6 +26,7 @@ pytestmark = [
 
 TIMEOUT_S = 60.0
 SERIAL = "/run/serial"
+IMPORTED_SERIAL = "/run/imported-serial"
 
 GUEST = (
     bytes.fromhex(
@@ -59,8 +61,8 @@ def run(lab: Lab, node: int, *words: str) -> str:
     return done.stdout
 
 
-def output_of_guest(lab: Lab, node: int) -> str:
-    return run(lab, node, "sh", "-c", f"cat {SERIAL} || true")
+def output_of_guest(lab: Lab, node: int, serial: str = SERIAL) -> str:
+    return run(lab, node, "sh", "-c", f"cat {serial} || true")
 
 
 @pytest.fixture(scope="module")
@@ -112,6 +114,43 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
     assert output_of_guest(lab, 1) == "", "its old memory waits on node1"
     quorate_output(lab, 2, "group", "move", "guests", "--to", "node1", "--wait")
     until("the guest starts anew on node1", lambda: "B." in output_of_guest(lab, 1), TIMEOUT_S)
+
+
+def test_machine_keeps_running_if_its_health_check_gets_no_response(lab: Lab) -> None:
+    before = run(lab, 1, "pgrep", "qemu-system")
+    quorate_output(lab, 1, "resource", "set", "guest", "is_alive_poll_interval_ms=1000")
+    run(lab, 1, "pkill", "-STOP", "libvirtd")
+    try:
+        for _ in range(2):  # as their timeout would
+            until("a check is killed", lambda: run(lab, 1, "sh", "-c", "pkill -KILL -e virsh || true"), TIMEOUT_S)
+    finally:
+        run(lab, 1, "pkill", "-CONT", "libvirtd")
+    assert run(lab, 1, "pgrep", "qemu-system") == before
+
+
+def test_imported_machine_migrates_although_its_name_is_the_id_of_another_machine(lab: Lab) -> None:
+    """virsh takes a number for an id first. It also refuses an option that is given twice."""
+    shared, other = lab.directory / "shared", run(lab, 1, "virsh", "domid", "guest").strip()
+    own = DEFINITION.replace(">guest<", f">{other}<").replace("8a11", "8a12").replace('/disk"', '/imported"')
+    (shared / f"{other}.xml").write_text(own.replace(SERIAL, IMPORTED_SERIAL))
+    (shared / "imported").write_bytes(GUEST)
+    given = f"config={SHARED_MOUNT_POINT}/{other}.xml migration_transport=tcp migrate_options=--live~--unsafe"
+    machine = primitive("imported", "ocf:heartbeat:VirtualDomain", given, "allow-migrate=true")
+    places = (
+        '<rsc_location id="a" rsc="imported" node="node1" score="100"/>'
+        '<rsc_location id="b" rsc="imported" node="node3" score="-INFINITY"/>'
+    )
+    (shared / "cib.xml").write_text(cib(machine, places, "stonith-enabled=false", nodes="node1 node2 node3"))
+    imported = quorate_output(lab, 1, "config", "import", "pacemaker", f"{SHARED_MOUNT_POINT}/cib.xml")
+    (shared / "cluster.yaml").write_text(imported)
+    quorate_output(lab, 1, "apply", "-f", f"{SHARED_MOUNT_POINT}/cluster.yaml")
+    quorate_output(lab, 1, "group", "start", "imported", "--to", "node1", "--wait")
+    until("it runs", lambda: "B." in output_of_guest(lab, 1, IMPORTED_SERIAL), TIMEOUT_S)
+
+    quorate_output(lab, 1, "group", "move", "imported", "--to", "node2", "--wait")
+    until("it runs on node2", lambda: "." in output_of_guest(lab, 2, IMPORTED_SERIAL), TIMEOUT_S)
+    assert "B" not in output_of_guest(lab, 2, IMPORTED_SERIAL)
+    assert run(lab, 1, "virsh", "domid", "guest").strip() == other
 
 
 def test_virtual_machine_ends_with_the_lease_of_its_node(lab: Lab) -> None:

@@ -12,6 +12,7 @@ import re
 import signal
 import sys
 import time
+import uuid
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -28,6 +29,7 @@ REDIS_DATASET_ID_FILE: Final = "appendonlydir/quorate.identity"
 """The file that identifies a Redis dataset if the Redis function with that id was deleted. It is kept with the data."""
 LIBVIRT_RUN_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
+MAX_DOMAIN_STATUS_BYTES: Final = 1 << 22
 MIGRATION_MARKER_URI: Final = "https://quorate.invalid/moved"
 QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
 _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
@@ -172,15 +174,27 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> Proces
         return None
 
 
+def virsh_argument(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> str:
+    """Return the word by which virsh finds a running domain, and never another one.
+
+    virsh takes a number for the id of a domain first. So such a name is replaced by the UUID, or by the nil UUID if the
+    domain does not run.
+    """
+    if not domain.isdecimal():
+        return domain
+    status = _read_head(directory, f"{domain}.xml", MAX_DOMAIN_STATUS_BYTES).decode(errors="replace")
+    return found[1] if (found := re.search("<uuid>([-0-9a-f]+)</uuid>", status)) else str(uuid.UUID(int=0))
+
+
 def find_vm(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> RunningServer | None:
     """Return a libvirt domain's running VM, or None. Ignore a VM that is still paused after a live migration."""
     if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None
-    status = _read_head(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")
+    status = _read_head(directory, f"{domain}.xml", MAX_DOMAIN_STATUS_BYTES).decode(errors="replace")
     with contextlib.suppress(OSError):
         waits = not status or (MIGRATION_MARKER_URI in status and "<domstatus state='running'" not in status)
         if not (waits and "-incoming" in process.arguments()):
-            command = f"virsh shutdown {domain}"
+            command = f"virsh shutdown {virsh_argument(domain, directory)}"
             return RunningServer(processes=(process,), title=f"virtual machine {domain}", custom_stop_command=command)
     return None
 

@@ -29,7 +29,7 @@ from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_file, check_tool
 from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.resources.readiness import unknown_before_dependencies
-from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process
+from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process, virsh_argument
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
@@ -226,11 +226,12 @@ class VirtualMachine(ResourceType):
             return False
         self._stopping = True
         mark = ("--live", "--key", "quorate", "--set", _marker(self.context.token))
-        options = ("--live", "--suspend", *shlex.split(settings.migration_options))
+        given = shlex.split(settings.migration_options)
+        options = ("--live", "--suspend", *(word for word in given if word not in {"--live", "--suspend"}))
         target = settings.migrate_to.replace("{node}", node)
         try:
             await self._virsh_checked("metadata", domain, *VIRSH_METADATA_OPTIONS, *mark)
-            step = self._virsh_checked("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
+            step = self._virsh_checked("migrate", domain, target, *options, timeout_ms=MIGRATION_TIMEOUT_MS)
             await wait_with_progress(self.context, f"the virtual machine moves to {node}", step)
         except ResourceFailed as problem:
             self.context.log(f"live migration is not possible, so the machine restarts: {problem}", level="warning")
@@ -276,12 +277,12 @@ class VirtualMachine(ResourceType):
         except MissingForNow as problem:  # a restart of libvirt does not affect the VM
             self.context.log(str(problem), level="warning")
             return True
-        if not state.startswith("running"):
-            raise ResourceFailed(f"libvirt reports the virtual machine as {state or 'missing'}")
+        if state and not state.startswith("running"):  # there is no state if libvirt hangs, or exits meanwhile
+            raise ResourceFailed(f"libvirt reports the virtual machine as {state}")
         return True
 
     async def _state(self, domain: str) -> str:
-        end = await self._virsh("domstate", "--reason", domain)
+        end = await self._virsh("domstate", domain, "--reason")
         if end.exit_code == 0:
             return "" if end.output.startswith("shut off") else " ".join(end.output.split())
         if "failed to connect" in end.output:
@@ -297,8 +298,10 @@ class VirtualMachine(ResourceType):
         if end.exit_code != 0:
             raise ResourceFailed(f"virsh {args[0]}: {end.error}")
 
-    async def _virsh(self, *args: str, timeout_ms: int = VIRSH_TIMEOUT_MS) -> CallEnd:
-        arguments = ("virsh", "--connect", "qemu:///system", *args)
+    async def _virsh(self, command: str, subject: str, *options: str, timeout_ms: int = VIRSH_TIMEOUT_MS) -> CallEnd:
+        """Run virsh. If the command is about a domain, `subject` must be its name."""
+        subject = await in_thread(virsh_argument, subject)
+        arguments = ("virsh", "--connect", "qemu:///system", command, subject, *options)
         program = Program(arguments=arguments, environment={"LC_ALL": "C"}, user="", uses_cluster=False)
         try:
             return await run_one_shot(self.context, program, timeout_ms)
