@@ -56,6 +56,9 @@ REPLICATION_PARAMETERS: Final = ("quorate.setting", "synchronous_standby_names",
 NONEXISTENT_STANDBY_NAME: Final = '"no standby"'
 """A value of `synchronous_standby_names` that blocks all commits, because no node can have this name."""
 
+_OWN_LIBRARIES: Final = ("plpgsql", "libpqwalreceiver")
+"""The libraries that a failover needs. After a minor upgrade of the package, a running server may be unable to load
+their new files, so it loads them when it starts."""
 _DEFAULTS: Final = {
     "log_line_prefix": "",  # the cluster log timestamps each line
     "password_encryption": "scram-sha-256",
@@ -130,7 +133,7 @@ def render_postgresql_conf(settings: Settings, directory: str, wal_disk_bytes: i
         "unix_socket_directories": f"{directory}/{SOCKET_DIRECTORY}",
         "listen_addresses": ", ".join(settings.listen_addresses),
         "port": str(settings.port),
-        "shared_preload_libraries": ", ".join(settings.preload),
+        "shared_preload_libraries": ", ".join((*_OWN_LIBRARIES, *settings.preload)),
     }
     return f"{render_settings(values)}include '{REPLICATION_CONF}'\n"
 
