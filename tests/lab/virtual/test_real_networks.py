@@ -1,7 +1,7 @@
 """Two nodes and a witness host on a bond with VLANs: pulled cables, delay and loss, and a network outage.
 
 All networks of the cluster and the virtual IP are on the one bond, so nothing else can hide its failure.
-Machine 3 is the witness host, and also the client of the address.
+Machine 3 is the witness host, and also the client of the address. Node 2 uses LACP, the others active-backup.
 """
 
 from __future__ import annotations
@@ -17,14 +17,30 @@ from quorate.lab.plan import CLUSTER_NETWORKS, STORAGE_NETWORKS
 
 pytestmark = ON_VIRTUAL_MACHINES
 ADDRESS = "10.77.30.80"
+LACP_ADDRESS = "10.77.30.81"
 CABLES = ("a", "san1")
+LACP_SWITCH = """
+ip netns add switch
+ip link set net-san1 down
+ip link set net-a netns switch
+ip -n switch link add trunk type bond mode 802.3ad miimon 100 lacp_rate fast
+for cable in 1 2; do
+  ip link add lacp$cable type veth peer name port$cable netns switch
+  ip -n switch link set port$cable master trunk
+done
+ip -n switch link add ports type bridge
+for port in net-a trunk; do ip -n switch link set $port master ports up; done
+ip -n switch link set ports up
+"""
+"""The switch of the lab has no LACP. So node 2 has one with two cables in a namespace, and net-a is its uplink."""
 BOND = r"""
 cd /etc/systemd/network
 rm 50-net-a.network 50-net-b.network 50-net-san1.network
 ip address flush net-a; ip address flush net-b; ip address flush net-san1
+prepare
 file() { name=$1; shift; printf '%s\n' "$@" >40-$name; }
-file bond0.netdev [NetDev] Name=bond0 Kind=bond [Bond] Mode=active-backup MIIMonitorSec=100ms
-file cables.network [Match] 'Name=net-a net-san1' [Network] Bond=bond0
+file bond0.netdev [NetDev] Name=bond0 Kind=bond [Bond] Mode=$mode MIIMonitorSec=100ms
+file cables.network [Match] "Name=$cables" [Network] Bond=bond0
 file bond0.network [Match] Name=bond0 [Network] Address=10.77.1.$number/24 VLAN=bond0.2 VLAN=bond0.30
 for id in 2 30; do
   file bond0.$id.netdev [NetDev] Name=bond0.$id Kind=vlan [VLAN] Id=$id
@@ -40,17 +56,20 @@ def machines() -> Iterator[Machines]:
     with virtual_machines(3) as made:
         for machine in made.lab.plan.node_machines:
             made.on_switch("ip", "link", "set", machine.port(STORAGE_NETWORKS[0]), "master", CLUSTER_NETWORKS[0].bridge)
-            made.run(machine.number, f"number={machine.number}; {BOND}")
+            kind = "mode=active-backup cables='net-a net-san1'; prepare() { :; }"
+            if machine.number == 2:
+                kind = f"mode=802.3ad cables='lacp1 lacp2'; prepare() {{ {LACP_SWITCH} }}"
+            made.run(machine.number, f"number={machine.number} {kind}; {BOND}")
         made.form(2)
         made.add_witness(3)
         yield made
 
 
-def _until_address_on(machines: Machines, node: int) -> None:
+def _until_address_on(machines: Machines, node: int, address: str = ADDRESS) -> None:
     """Wait until the client gets responses, and knows the hardware address of this node without a new request."""
     card = machines.run(node, "cat /sys/class/net/bond0/address").strip()
-    machines.until(f"node {node} has announced", lambda: card in machines.run(3, f"ip neighbour show {ADDRESS}"))
-    machines.run(3, f"ping -c 1 -w 10 {ADDRESS}")
+    machines.until(f"node {node} has announced", lambda: card in machines.run(3, f"ip neighbour show {address}"))
+    machines.run(3, f"ping -c 1 -w 10 {address}")
 
 
 def _active_cable(machines: Machines, node: int) -> str:
@@ -79,6 +98,23 @@ def test_address_on_a_vlan_outlasts_one_cable_of_the_bond_and_moves_without_both
     machines.run(2, "systemctl restart systemd-networkd")  # as an upgrade of systemd does
     beacons.keeps_running(beacons.until_on(moved.group, 2), WIDE_TIMINGS.takeover_bound_s)
     _until_address_on(machines, 2)
+
+
+def test_address_outlasts_each_cable_of_an_lacp_bond(machines: Machines, beacons: Beacons) -> None:
+    def until_aggregated() -> None:
+        """Wait until both ends of both cables are synchronised, collect and distribute: state 61, or 63 if fast."""
+        count = "grep -c 'port state: 6[13]' /proc/net/bonding/bond0"
+        machines.until("both cables carry traffic", lambda: machines.attempt(2, count).stdout == "4\n")
+
+    started = beacons.add("lacp", 2, "--address", f"{LACP_ADDRESS}/24")
+    machines.run(3, f"ping -c 1 -w 10 {LACP_ADDRESS}")
+    for cable in ("port1", "port2"):
+        until_aggregated()
+        machines.run(2, f"ip -n switch link set {cable} down")
+        beacons.keeps_running(started, WIDE_TIMINGS.takeover_bound_s)
+        _until_address_on(machines, 2, LACP_ADDRESS)
+        machines.run(2, f"ip -n switch link set {cable} up")
+    until_aggregated()
 
 
 def test_delay_and_loss_stop_no_group_and_no_move(machines: Machines, beacons: Beacons) -> None:
