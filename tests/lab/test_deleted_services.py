@@ -46,7 +46,7 @@ def test_neither_the_owner_nor_a_previous_owner_remembers_a_deleted_service() ->
         quorate_output(lab, 1, "resource", "restart", "app/server", "--wait")
         quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
         ids = [shown(lab, "group", "show", "app")["id"], shown(lab, "resource", "show", "app/server")["id"]]
-        assert {"ClusterView.groups", "ResourceHostRunner._instances"} <= tables_with(lab, ids)
+        assert {"ClusterView.groups", "ResourceHostRunner._instances", "Instance"} <= tables_with(lab, ids)
 
         quorate_output(lab, 1, "remove", "app", "--yes")
 

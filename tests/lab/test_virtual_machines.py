@@ -122,7 +122,11 @@ def test_machine_keeps_running_if_its_health_check_gets_no_response(lab: Lab) ->
     run(lab, 1, "pkill", "-STOP", "libvirtd")
     try:
         for _ in range(2):  # as their timeout would
-            until("a check is killed", lambda: run(lab, 1, "sh", "-c", "pkill -KILL -e virsh || true"), TIMEOUT_S)
+            until(
+                "a check is killed",
+                lambda: "killed" in run(lab, 1, "sh", "-c", "pkill -KILL -e virsh || true"),
+                TIMEOUT_S,
+            )
     finally:
         run(lab, 1, "pkill", "-CONT", "libvirtd")
     assert run(lab, 1, "pgrep", "qemu-system") == before

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import gc
 import os
 import signal
 from collections import defaultdict
@@ -68,6 +69,8 @@ from quorate.wire.lease_page import LeaseReader
 RESOURCE_CLOSE_TIMEOUT_S: Final = 5.0
 
 MIN_IMPORT_TIMEOUT_S: Final = 30.0
+COLLECTION_DELAY_S: Final = 5.0
+"""Seconds from the deletion of a resource to a full garbage collection. Many deletions share one collection."""
 
 
 class ResourceHostRunner:
@@ -91,6 +94,7 @@ class ResourceHostRunner:
         self._highest_tokens: dict[str, int] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
+        self._collection: asyncio.TimerHandle | None = None
         self._launcher = Launcher(settings.lease)
         self._type_limits: ResourceTypeLimiter | None = None
         if settings.name.startswith(
@@ -370,9 +374,16 @@ class ResourceHostRunner:
             await instance.close(deleted=command.deleted)
             if is_gone and command.resource_id not in {*self._instances, *self._opening}:  # a revert brings it back
                 self.known_secrets.forget(command.resource_id)
+                self._collect_garbage_soon()
 
         if instance is not None:
             self._spawn(close(instance))
+
+    def _collect_garbage_soon(self) -> None:
+        """Free deleted resources, whose objects refer to each other. An idle process almost never does so by itself."""
+        if self._collection is not None:
+            self._collection.cancel()
+        self._collection = asyncio.get_running_loop().call_later(COLLECTION_DELAY_S, gc.collect)
 
     def _change_state(self, command: channel.Online | channel.Offline | channel.Terminate) -> None:
         resource_id = command.resource_id

@@ -1,7 +1,7 @@
 """Find the tables in which a running server has certain ids as keys.
 
 A test writes the ids into the file that the variable `QUESTION` names, and sends SIGUSR1 to the server. The server
-responds in a file that has its process id as suffix, with one line for each table.
+responds in a file that has its process id as suffix, with one line for each table, and for each such resource instance.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import gc
 import os
 import signal
+import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,10 +18,13 @@ QUESTION = "QUORATE_TEST_HEAP_SEARCH"
 
 
 def _tables_with(ids: list[str]) -> Iterator[str]:
-    gc.collect()
+    if "quorate.resource_host" not in sys.orig_argv:  # a resource host must free its garbage by itself
+        gc.collect()
     gc.unfreeze()  # `get_objects` leaves out the frozen objects
     for owner in gc.get_objects():
         if str(type(owner).__module__).startswith("quorate."):
+            if type(owner).__name__ == "Instance" and owner.resource_id in ids:
+                yield "Instance\n"
             names = (*getattr(owner, "__dict__", ()), *getattr(owner, "__struct_fields__", ()))
             for name in names:
                 if isinstance(table := getattr(owner, name), dict | set):
