@@ -133,7 +133,7 @@ def test_machine_keeps_running_if_its_health_check_gets_no_response(lab: Lab) ->
 
 
 def test_imported_machine_migrates_although_its_name_is_the_id_of_another_machine(lab: Lab) -> None:
-    """virsh takes a number for an id first. It also refuses an option that is given twice."""
+    """virsh interprets a numeric name as a domain ID. It also rejects a repeated option, here `--live`."""
     shared, other = lab.directory / "shared", run(lab, 1, "virsh", "domid", "guest").strip()
     own = DEFINITION.replace(">guest<", f">{other}<").replace("8a11", "8a12").replace('/disk"', '/imported"')
     (shared / f"{other}.xml").write_text(own.replace(SERIAL, IMPORTED_SERIAL))

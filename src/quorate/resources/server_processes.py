@@ -175,10 +175,10 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> Proces
 
 
 def virsh_argument(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> str:
-    """Return the word by which virsh finds a running domain, and never another one.
+    """Return the argument that identifies this domain to virsh: its name, or its UUID if the name is numeric.
 
-    virsh takes a number for the id of a domain first. So such a name is replaced by the UUID, or by the nil UUID if the
-    domain does not run.
+    virsh interprets a number as a domain ID, which may belong to another domain. A domain with a numeric name that does
+    not run gets the nil UUID, which matches no domain.
     """
     if not domain.isdecimal():
         return domain

@@ -102,7 +102,7 @@ def test_address_on_a_vlan_outlasts_one_cable_of_the_bond_and_moves_without_both
 
 def test_address_outlasts_each_cable_of_an_lacp_bond(machines: Machines, beacons: Beacons) -> None:
     def until_aggregated() -> None:
-        """Wait until both ends of both cables are synchronised, collect and distribute: state 61, or 63 if fast."""
+        """Wait until all four LACP ports are collecting and distributing (port state 61, or 63 at the fast rate)."""
         count = "grep -c 'port state: 6[13]' /proc/net/bonding/bond0"
         machines.until("both cables carry traffic", lambda: machines.attempt(2, count).stdout == "4\n")
 
