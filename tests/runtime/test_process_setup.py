@@ -6,6 +6,8 @@ import os
 import pwd
 import shutil
 import subprocess
+import sys
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.request import getproxies
@@ -139,3 +141,36 @@ def test_readable_password_of_the_proxy_is_noticed(tmp_path: Path, user: str, mo
     (file := tmp_path / "node.toml").write_text(f'proxy = "http://{user}proxy:3128"')
     file.chmod(mode)
     assert bool(check_proxy_password_exposure(load(file), file, "n1")) == warns
+
+
+LARGE_READS_IN_THREADS = """
+import threading
+from pathlib import Path
+
+def anonymous_mib():
+    return int(Path("/proc/self/status").read_text().partition("RssAnon:")[2].split()[0]) >> 10
+
+def read():
+    with turn:
+        b"x" * size
+    all_done.wait()
+
+size, turn, all_done = 8 << 20, threading.Lock(), threading.Barrier(6)
+before = anonymous_mib()
+for thread in (threads := [threading.Thread(target=read) for _ in range(all_done.parties)]):
+    thread.start()
+for thread in threads:
+    thread.join()
+print(anonymous_mib() - before)
+"""
+
+
+@pytest.mark.parametrize(
+    "environment",
+    [process_setup.quorate_environment, lambda: process_setup.daemon_environment(Proxy())],
+    ids=["others", "daemon"],
+)
+def test_own_processes_keep_no_memory_of_large_reads(environment: Callable[[], dict[str, str]]) -> None:
+    """The daemon grew for 100,000 changes, because each thread's arena kept a buffer for the whole history."""
+    program = ChildProgram((sys.executable, "-c", LARGE_READS_IN_THREADS), timeout_s=60, environment=environment())
+    assert int(program.run_blocking().output) < 4

@@ -36,6 +36,15 @@ _FOR_QUORATE: Final = (
     "ETCD_UNSUPPORTED_ARCH",
 )
 _FOR_OBJECT_STORES: Final = ("AWS_*", "AZURE_*", "IDENTITY_*", "MSI_*")
+_MALLOC_SETTINGS: Final = {
+    "MALLOC_ARENA_MAX": "1",
+    "MALLOC_MMAP_THRESHOLD_": str(1 << 20),
+    "MALLOC_TRIM_THRESHOLD_": str(2 << 20),
+}
+"""Settings that make glibc return large buffers to the kernel (mallopt(3)).
+
+By default, it has up to eight arenas for each core, and each keeps up to twice the largest buffer that was ever freed.
+So a process grows whenever a thread reads much in another arena. The thresholds are above asyncio's receive buffer."""
 _LEAVE_NODE: Final = read_script(__file__, "leave-node")
 
 
@@ -66,14 +75,14 @@ def resource_environment() -> dict[str, str]:
 
 
 def quorate_environment() -> dict[str, str]:
-    """Return the environment variables that Quorate's own Python subprocesses inherit."""
-    return _inherited(*_FOR_QUORATE)
+    """Return the environment of Quorate's own Python subprocesses."""
+    return _inherited(*_FOR_QUORATE) | _MALLOC_SETTINGS
 
 
 def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
     """Return the environment of the Quorate daemon, including cloud credentials and the settings for a proxy."""
     standard = chosen.standard_variables() or _inherited(*proxy.STANDARD_PROXY_VARIABLES)
-    return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.quorate_variables() | standard
+    return quorate_environment() | _inherited(*_FOR_OBJECT_STORES) | chosen.quorate_variables() | standard
 
 
 def set_proxy_environment(chosen: proxy.Proxy) -> None:
