@@ -39,6 +39,9 @@ from quorate.runtime.http_requests import KEEPALIVE_TIMEOUT_S
 CHANGES, MOVES, SERVICES = sized((1000, 50, 10), (5, 2, 1))
 """The work of one round."""
 MAX_GROWTH_PERCENT: Final = 5.0
+WAL_FILES: Final = "etcd's WAL files"
+MAX_WAL_FILES: Final = 6
+"""etcd keeps five files of 64 MB, and deletes a sixth within 30 s. All rounds together hardly fill five."""
 SCRAPE_INTERVAL_S: Final = 5.0
 TIMEOUT_S: Final = 600.0
 ROLES: Final = ("daemon", "sentinel", "etcd", "host", "console")
@@ -113,14 +116,17 @@ def sample(lab: Lab) -> dict[str, float]:
     """Return what node 1 uses now."""
     roles = lab.backend.node_processes(lab.machine(1))
     pids = {role: min(roles[role]) for role in ROLES}
-    files = [name for top in DIRECTORIES for _, *names in os.walk(seen_from_here(lab, 1, top)) for name in names]
+    walks = (os.walk(seen_from_here(lab, 1, top)) for top in DIRECTORIES)
+    names = [name for walk in walks for _, directories, files in walk for name in (*directories, *files)]
+    wal_files = sum(name.endswith(".wal") for name in names)
     root = cgroup.find_root()
     assert root is not None
     (machine,) = root.glob(f"*{lab.plan.name}*/node1")
     return {
         **{f"memory of the {role}, MiB": anonymous_mib(pid) for role, pid in pids.items()},
         "open descriptors": sum(len(list(Path(f"/proc/{pid}/fd").iterdir())) for pid in pids.values()),
-        "files and directories": sum(map(len, files)),
+        WAL_FILES: wal_files,
+        "other files and directories": len(names) - wal_files,
         "cgroups": sum(1 for _ in os.walk(machine)),
         "etcd's data file, MiB": seen_from_here(lab, 1, "/var/lib/quorate/store/node-1/member/snap/db").stat().st_size
         / 2**20,
@@ -171,7 +177,8 @@ def main() -> None:
     parser.add_argument("--picture", type=Path, help="draw the curves in this SVG file")
     options = parser.parse_args()
     found = measure(options.rounds)
-    for name, values in found.items():
+    report(f"ageing, {options.rounds} rounds: {WAL_FILES}, at most", max(found[WAL_FILES]), "", MAX_WAL_FILES)
+    for name, values in (curve for curve in found.items() if curve[0] != WAL_FILES):
         what, note = f"ageing, {options.rounds} rounds: growth of {name}", f"{values[-1]:.1f} at the end"
         report(what, growth_percent(values), "%", MAX_GROWTH_PERCENT, note=note)
     if options.picture:
