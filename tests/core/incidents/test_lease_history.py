@@ -3,38 +3,67 @@
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import Callable
 
 import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.messages import Peer, PeerObservation
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.incidents.lease_history import LeaseHistory, describe_lease_expiry
+from quorate.core.view.cluster_view import ClusterView
+from quorate.model import keys
+from quorate.model.base import Value, encode
+from quorate.model.cluster.lease_expiry import LeaseExpiry
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, SuspicionRecord
 
-LAPSED_AT = REPORT.lease_until
+LAPSED_AT, LEASE_S = REPORT.lease_until, 1.4
 
 
 def cause(
-    node: int, silent: tuple[int, ...], *, renewed_at: float = 0.0, read_s: float = 0.0, stall_s: float = 0.0
+    node: int,
+    silent: tuple[int, ...],
+    *renewals: tuple[float, float | None],
+    read_s: float = 0.0,
+    hung_s: float = 0.0,
+    stall_s: float = 0.0,
+    lease_s: float = LEASE_S,
+    change: Callable[[ClusterView], object] = id,
 ) -> str:
+    """Return the cause of an expiry.
+
+    Each renewal has the seconds before the expiry at which it is sent, and its latency. The daemon reads nothing
+    from `hung_s` before the expiry until `read_s` after it. `change` changes the cache just before the expiry.
+    """
     view = Cluster().view
-    history = LeaseHistory(node, view)
-    assert history.add_report(REPORT, REPORT.now, 100.0) is None
-    history.begin_renewal(2.0)  # an earlier trouble, which acknowledgements have ended
-    if renewed_at:
-        history.begin_renewal(renewed_at)
+    history, lapsed_at = LeaseHistory(node, view), 100 + LAPSED_AT
+
+    def add(report: SentinelReport) -> LeaseExpiry | None:
+        read_at = report.now if report.now < lapsed_at - hung_s else max(report.now, lapsed_at + read_s)
+        return history.add_report(report, read_at, 200.0 + read_at - lapsed_at, lease_s)
+
+    history.begin_renewal(lapsed_at - lease_s - 1)  # an earlier trouble, which acknowledgements have ended
+    for before_s, latency_s in renewals:
+        history.begin_renewal(lapsed_at - before_s).response_at = latency_s and lapsed_at - before_s + latency_s
+    for tenths in range(round(10 * lease_s), 0, -1):
+        assert add(dataclasses.replace(REPORT, now=lapsed_at - tenths / 10)) is None
+    change(view)
     heard = tuple(
-        PeerObservation(Peer(n, f"{n}.a"), 1, up=True, acting=False, silent=n in silent, at=LAPSED_AT - 1.3)
+        PeerObservation(Peer(n, f"{n}.a"), 1, up=True, acting=False, silent=n in silent, at=lapsed_at - 1.3)
         for n in {1, 2, 3} - {node}
     )
     report = dataclasses.replace(
-        REPORT, now=LAPSED_AT, lapsed_at=LAPSED_AT, heard=heard, stalled_at=stall_s and LAPSED_AT, stalled_s=stall_s
+        REPORT, now=lapsed_at, lapsed_at=lapsed_at, heard=heard, stalled_at=stall_s and lapsed_at, stalled_s=stall_s
     )
-    expiry = history.add_report(report, LAPSED_AT + read_s, 200.0 + read_s)
+    expiry = add(report)
     assert expiry is not None
     assert expiry.at_s == 200.0
-    assert history.add_report(report, LAPSED_AT + 5.0, 205.0) is None, "one expiry is reported once"
+    assert add(dataclasses.replace(report, now=lapsed_at + 5.0)) is None, "one expiry is reported once"
     return describe_lease_expiry(view, node, expiry)
+
+
+def put(key: str, record: Value) -> Callable[[ClusterView], object]:
+    return lambda view: view.authority.update_key(key, encode(record), 10_000)
 
 
 @pytest.mark.parametrize(
@@ -49,12 +78,45 @@ def cause(
 def test_expiry_names_only_the_heartbeats_that_the_lease_needs(
     node: int, silent: tuple[int, ...], heartbeats: str
 ) -> None:
-    assert cause(node, silent, renewed_at=8.2) == f"{heartbeats}, and the cluster database did not respond for 0.8 s"
+    assert cause(node, silent, (0.8, None)) == f"{heartbeats}, and the cluster database did not respond for 0.8 s"
 
 
 def test_late_daemon_is_not_mistaken_for_a_slow_cluster_database() -> None:
-    assert cause(2, (1,), renewed_at=8.2, read_s=2.0).endswith("and its daemon was 2.0 s late")
+    assert cause(2, (1,), (1.2, None), hung_s=1.05, read_s=1.0).endswith("and its daemon was 2.0 s late")
     assert cause(2, (1,)).endswith("and its daemon requested no renewal from the cluster database")
+
+
+def test_daemon_that_is_late_only_after_the_expiry_is_no_cause() -> None:
+    assert cause(2, (1,), (1.2, None), read_s=0.4).endswith("did not respond for 1.2 s")
+
+
+def test_prompt_response_does_not_hide_the_wait_after_it() -> None:
+    assert cause(2, (1,), (1.2, 0.004), (1.1, None), (0.5, None)).endswith("did not respond for 1.1 s")
+
+
+def test_long_lease_is_measured_as_a_whole() -> None:
+    failures = ((11.7 - number / 20, None) for number in range(230))
+    assert cause(2, (1,), *failures, lease_s=12.0, hung_s=0.9).endswith("did not respond for 11.7 s")
+
+
+def test_node_that_may_not_renew_blames_neither_its_daemon_nor_the_cluster_database() -> None:
+    suspicion = SuspicionRecord(id="s", author=1, epoch=1, must_leave=True)
+    expel = put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    assert cause(2, (), change=expel).endswith("listed it as suspected or down")
+    assert cause(2, (), (1.2, 0.004)).endswith("listed it as suspected or down")
+
+
+def test_lost_coordinator_is_named_although_it_has_a_successor() -> None:
+    take_over = put(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=9))
+    assert cause(2, (1,), change=take_over).startswith("no heartbeat of n1 arrived")
+
+
+def test_node_that_is_up_alone_misses_no_acknowledgements() -> None:
+    def leave(view: ClusterView) -> None:
+        for node in (2, 3):
+            put(keys.member_key(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a"))(view)
+
+    assert cause(1, (2, 3), (4.8, None), lease_s=5.0, change=leave) == "the cluster database did not respond for 4.8 s"
 
 
 def test_stalled_sentinel_is_not_mistaken_for_a_network_outage() -> None:
@@ -67,6 +129,6 @@ def test_samples_do_not_call_a_node_silent_because_its_previous_incarnation_is()
         for node, incarnation, age_s in ((2, "2.b", 0.0), (2, "2.a", 30.0), (3, "3.b", 0.5), (3, "3.a", 20.0))
     )
     history = LeaseHistory(1, Cluster().view)
-    history.add_report(dataclasses.replace(REPORT, heard=heard), REPORT.now, 100.0)
+    history.add_report(dataclasses.replace(REPORT, heard=heard), REPORT.now, 100.0, LEASE_S)
     (sample,) = history.samples(REPORT.now)["reports"]
     assert sample.endswith("read after 0, node 3 silent for 500")

@@ -102,7 +102,9 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
 
 def _lease_expiries(view: ClusterView, incident: Incident) -> Iterator[IncidentEntry]:
     """Yield why each node lost its lease. A node that was declared down reports that after the incident has ended."""
-    for node in incident.nodes if incident.cause != "resource_failed" else ():
+    named = {entry.node for entry in incident.timeline}  # also those that lost their leases because others failed
+    nodes = {*incident.nodes, *(node for node in view.lapses if node_name(view, node) in named)}
+    for node in sorted(nodes) if incident.cause != "resource_failed" else ():
         known = view.lapses.get(node)
         expiries = known.record.expiries if known is not None else ()
         expiry = min(expiries, key=lambda one: abs(one.at_s - incident.began_s), default=None)

@@ -67,7 +67,7 @@ class LeaseExpiryTracker:
     def handle_report(self, report: SentinelReport, wall_s: float) -> None:
         """Detect a stall, an expired lease or a regained lease in a report of the lease supervisor (sentinel)."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
-            self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
+            self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=to_ms(report.stalled_s)))
         self._stalled_at, self._lease_until = report.stalled_at, report.lease_until
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
@@ -117,7 +117,7 @@ class LeaseExpiryTracker:
             if resumption is not None and resumption.at_s == last.resumption.at_s:
                 self._last = None
             else:
-                resumption = replace(last.resumption, ago_ms=_ms(now - last.resumed_at))
+                resumption = replace(last.resumption, ago_ms=to_ms(now - last.resumed_at))
         self._pauses = [one for one in self._pauses if one not in written.pauses]
         self._expiries = [one for one in self._expiries if one not in written.expiries]
         has_expiries = bool(self._expiries) and now < self._lease_until  # a renewal must not wait behind this write
@@ -139,9 +139,9 @@ class LeaseExpiryTracker:
         return LeaseGapReport(
             at_s=round(at_s, 3),
             ago_ms=0,
-            suspended_ms=_ms(last.resumed_at - last.since),
-            since_heard_ms=_ms(last.resumed_at - last.last_heard_at) if was_silence and not last.was_reached else 0,
-            silent_ms=_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
+            suspended_ms=to_ms(last.resumed_at - last.since),
+            since_heard_ms=to_ms(last.resumed_at - last.last_heard_at) if was_silence and not last.was_reached else 0,
+            silent_ms=to_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
             frozen=tuple(group for group in owned if group in frozen),
             killed=tuple(group for group in owned if group not in frozen),
             is_new_incarnation=last.is_new_incarnation,
@@ -222,5 +222,6 @@ def seconds_since_lease_loss(view: ClusterView, record: MemberRecord, observer: 
     return max(0.0, (wall_s if is_writer else record.at_s) - record.stopped_at_s) if record.stopped_at_s else 0.0
 
 
-def _ms(seconds: float) -> int:
+def to_ms(seconds: float) -> int:
+    """Convert seconds to the whole milliseconds that records contain."""
     return round(1000 * seconds)

@@ -51,6 +51,7 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     at_s: float
     """The wall-clock time at which the lease expired."""
     coordinator: int
+    """The coordinator at that time; 0 if no other node could have acknowledged heartbeats."""
     silent_nodes: tuple[int, ...] = ()
     """The nodes whose acknowledgements the lease needed, and whose heartbeats were missing."""
     silent_ms: int = 0
@@ -58,9 +59,11 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     sentinel_delay_ms: int = 0
     """How long the sentinel did not run; 0 if it was less than half a lease."""
     daemon_delay_ms: int = 0
-    """The longest time until the daemon read a report of the sentinel."""
+    """The longest time until the daemon read a report of the sentinel; 0 if that was too short to matter."""
     store_wait_ms: int = 0
-    """How long the daemon waited for a renewal from the cluster database; 0 if it requested none."""
+    """The longest time for which the daemon waited for the cluster database; 0 if it requested no renewal."""
+    was_refused: bool = False
+    """True if the cluster database responded, but its record of this node allowed no renewal."""
 
 
 class LeaseExpiryStatus(Value, frozen=True, kw_only=True):

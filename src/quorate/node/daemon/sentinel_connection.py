@@ -136,7 +136,8 @@ class SentinelDispatcher(LocalValue):
 
     def _note_lease_expiry(self, report: SentinelReport) -> None:
         history, now = self.decisions.lease_history, boot_time_s()
-        if (expiry := history.add_report(report, now, self.context.wall_time_s())) is not None:
+        lease_s = self.context.membership.timings_in_use.lease_s
+        if (expiry := history.add_report(report, now, self.context.wall_time_s(), lease_s)) is not None:
             self.decisions.own_lapses.add_expiry(expiry)
             cause = describe_lease_expiry(self.context.view, self.context.node, expiry)
             log.warning("lease", detail=f"the lease of this node has expired, because {cause}")
