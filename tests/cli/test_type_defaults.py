@@ -9,7 +9,7 @@ import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.cluster.versions import SoftwareInfo
+from quorate.model.base import replace
 
 SET = ("resource", "type", "set", "generic_application")
 
@@ -69,5 +69,5 @@ def test_wrong_default_is_refused_in_both_ways(line: CommandLine, words: str, co
 
 
 def test_default_is_refused_while_a_node_would_drop_it(line: CommandLine) -> None:
-    line.do(line.world.put((keys.node_status_key(2, "software"), SoftwareInfo(version="1.0.9", release=4))))
-    assert "node node2 runs version 1.0.9" in line.run(*SET, "pending_timeout_ms=1min", status=2)
+    line.do(line.world.put((keys.SPEC_CLUSTER, replace(line.world.view.cluster_spec, functional_level=4))))
+    assert "needs functional level 5" in line.run(*SET, "pending_timeout_ms=1min", status=2)

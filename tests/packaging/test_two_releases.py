@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import contextlib
 import json
+import re
 import subprocess
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
+from pages.promised_names import LIST, current, renamed
 from promises import check_nothing_lost
 from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
 from real_nodes.fenced_clusters import PSQL
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
+from quorate.core.membership.versions import PROPERTY_FUNCTIONAL_LEVELS
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT
 from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP, ClientCommands, WriteLoad
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE
 from quorate.node.etcd.release_check import read_binary_version
 
 pytestmark = [
@@ -60,6 +65,11 @@ def move_to_each(lab: Lab, asked: int) -> None:
         assert f"node{target}" in execute(lab, target, "quorate group show app")
 
 
+def has_old_hosts(lab: Lab) -> bool:
+    """Return True if the status warns of resource hosts of the earlier release. Node 3 is upgraded first."""
+    return "resources_run_previous_version" in execute(lab, 3, "quorate status --json; true")
+
+
 def package_of(release: str, directory: Path) -> Path:
     sources = previous_sources(directory / "sources", RELEASES[release])
     return build_package(directory, PREVIOUS, "--local", sources=sources)
@@ -82,6 +92,17 @@ def cluster_of(package: Path) -> Iterator[Lab]:
             print(execute(lab, 1, "quorate status; quorate history list; true"))
 
 
+@pytest.mark.parametrize("release", RELEASES)
+def test_each_property_that_the_previous_release_lacks_needs_a_higher_level(release: str) -> None:
+    listed = f"{RELEASES[release]}:{LIST.relative_to(ROOT)}"
+    text = subprocess.run(["git", "show", listed], cwd=ROOT, capture_output=True, check=True).stdout
+    before, now = renamed({place: set(names.split()) for place, names in json.loads(text).items()}), current()
+    kinds = {place: found[1] for place in before if (found := re.fullmatch("(?:properties of a|type) (.+)", place))}
+    del kinds["properties of a type"]  # they are stored in the cluster's `type_defaults`
+    new = [(kind, name) for place, kind in kinds.items() for name in now[place] - before[place]]
+    assert [one for one in new if PROPERTY_FUNCTIONAL_LEVELS.get(one, 0) <= MIN_COMPATIBLE_RELEASE] == []
+
+
 def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path, newer: Path) -> None:
     with cluster_of(package_of("1.1.0", tmp_path)) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
@@ -95,8 +116,11 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
             assert execute(lab, number, "pgrep -x sleep") == program, "the program runs on"
             assert versions(lab, number)[f"node{number}"] == NEWER
             assert "upgrade-level" in execute(lab, number, f"! {feature} 2>&1"), "1.1 would take its groups over"
+            assert "upgrade-level" in execute(lab, number, "! quorate resource set app/sleeper ignored_ports=22 2>&1")
+            until("the old host is reported", partial(has_old_hosts, lab), TIMEOUT_S)
             for asked in (1, 3):
                 move_to_each(lab, asked)
+            until("the old host has exited", lambda: not has_old_hosts(lab), TIMEOUT_S)
         bundled = read_binary_version(bundled_etcd())
         until("all members run the bundled etcd", lambda: {*versions(lab, 1, "etcd").values()} == {bundled}, TIMEOUT_S)
         execute(lab, 1, "quorate node restart node2 --wait")

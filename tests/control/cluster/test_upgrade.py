@@ -75,6 +75,12 @@ async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(w
     assert found.remedy == "use 0.2, while all groups keep running: quorate node upgrade node2 --wait"
 
 
+async def test_status_names_a_node_whose_resources_lack_the_fixes_of_its_version(world: NodeInMemory) -> None:
+    await world.put((keys.node_status_key(2, "software"), SoftwareInfo(has_old_hosts=True)))
+    (found,) = (one for one in cluster_status(world).problems if one.code == "resources_run_previous_version")
+    assert found.remedy.endswith("quorate node restart node2 --wait")
+
+
 async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(world: NodeInMemory) -> None:
     await world.put(
         (keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")),

@@ -110,7 +110,7 @@ def test_place_is_kept_for_the_name_and_the_status_says_how_to_fill_it(line: Com
 def test_all_obstacles_are_listed_and_nothing_changes(line: CommandLine) -> None:
     down = MemberRecord(node=2, state="down", incarnation="2.a")
     line.do(
-        line.world.put((keys.member_key(2), down), (keys.SPEC_CLUSTER, replace(cluster_spec(), functional_level=3)))
+        line.world.put((keys.member_key(2), down), (keys.SPEC_CLUSTER, replace(cluster_spec(), functional_level=4)))
     )
     revision = line.world.engine.engine.revision
     said = line.run("node", "replace", "node3", "--confirm-off", status=2)

@@ -20,7 +20,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.text.formatting import join_names
 
-REBUILD_LEVEL: Final = 4
+REBUILD_LEVEL: Final = 5
 """A coordinator of an earlier release would ignore the hold."""
 
 

@@ -24,7 +24,7 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import ReplaceRequest
 
-REPLACEMENT_LEVEL: Final = 4
+REPLACEMENT_LEVEL: Final = 5
 """A coordinator of an older release would evict the node without a successor."""
 
 

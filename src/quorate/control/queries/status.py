@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator
 from functools import partial
 
 from quorate.control.backup.rebuild import rebuild_problems
@@ -165,6 +166,18 @@ def summarize_store_quorum(view: ClusterView) -> StoreView:
     )
 
 
+def _previous_version_warnings(view: ClusterView) -> Iterator[Problem]:
+    for node in sorted(view.authority.up() & view.nodes.keys()):
+        name, software = node_name(view, node), reported_software(view, node)
+        newer, where = software.installed_version, f"node.{name}"
+        if newer:
+            yield warning(
+                "node_runs_previous_version", where=where, node=name, running=software.version, installed=newer
+            )
+        elif software.has_old_hosts:
+            yield warning("resources_run_previous_version", where=where, node=name)
+
+
 def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, ...]) -> list[Problem]:
     view = context.view
     found: list[Problem] = [*context.store_problems()]
@@ -185,13 +198,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             name = node_name(view, node)
             steps = version_mismatch_remedy(view, name)
             found.append(error("software_incompatible", where=f"node.{name}", node=name, why=why, steps=steps))
-    for node in sorted(view.authority.up() & view.nodes.keys()):
-        name, software = node_name(view, node), reported_software(view, node)
-        newer, where = software.installed_version, f"node.{name}"
-        if newer:
-            found.append(
-                warning("node_runs_previous_version", where=where, node=name, running=software.version, installed=newer)
-            )
+    found += _previous_version_warnings(view)
     found += upgrade_problems(view) + rolling_update_warnings(view, context.wall_time_s())
     for node in sorted(view.nodes):
         if view.node_intent(node).eviction is not None:

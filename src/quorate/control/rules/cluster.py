@@ -17,13 +17,10 @@ from quorate.control.rules.heartbeat_settings import (
 from quorate.control.rules.keep_running import fencing_gaps
 from quorate.control.rules.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.housekeeping.backup_schedule import backup_schedule_problems
-from quorate.core.membership.versions import reported_software
-from quorate.core.view.reasons import node_name
 from quorate.model.cluster.nodes import ClusterSpec
-from quorate.model.cluster.versions import VERSION
 from quorate.model.common_properties.type_defaults import type_default_problems
 from quorate.model.kinds import CLUSTER
-from quorate.model.problems import Problem, Severity, error
+from quorate.model.problems import Problem, Severity
 
 
 def _validate(_plan: Plan, spec: ClusterSpec) -> list[Problem]:
@@ -48,12 +45,6 @@ def _change(plan: Plan, before: ClusterSpec | None, after: ClusterSpec) -> Itera
     for name in sorted({entry.rpartition(".")[0] for entry in added}) if not plan.restores else ():
         if plan.context.types.find(name) is None:
             yield unusable_type_error(plan.context.types, name, "properties.type_defaults")
-    # Version 1.1 has the same functional level as this one. It would ignore the defaults, and drop them when it writes.
-    if added:
-        for node in sorted(plan.view.nodes):
-            if (version := reported_software(plan.view, node).version).startswith("1.") and version != VERSION:
-                name = node_name(plan.view, node)
-                yield error("type_defaults_too_new", where="properties.type_defaults", node=name, version=version)
 
 
 def _derive(_context: ChangeContext, before: ClusterSpec | None, after: ClusterSpec) -> ClusterSpec:

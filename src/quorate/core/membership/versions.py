@@ -14,17 +14,17 @@ KEEP_RUNNING_LEVEL: Final = 5
 """An older node would take over the groups of a node that keeps running without a lease."""
 PROPERTY_FUNCTIONAL_LEVELS: Final = {
     ("alert receiver", "alive_every_s"): 4,
-    ("cluster", "type_defaults"): 4,
+    ("cluster", "type_defaults"): 5,
     ("cluster", "without_majority"): KEEP_RUNNING_LEVEL,
     ("file_system", "disk_timeout_ms"): 4,
     ("postgresql", "verify_schedule"): 4,
-    ("redis", "tls_certificate"): 4,
+    ("redis", "tls_certificate"): 5,
     ("replicated_disk", "disk_timeout_ms"): 4,
-    ("resource", "ignored_ports"): 4,
-    ("resource", "config_paths"): 4,
-    ("resource", "config_paths_excluded"): 4,
-    ("resource", "config_test"): 4,
-    ("resource", "drift_delay_s"): 4,
+    ("resource", "ignored_ports"): 5,
+    ("resource", "config_paths"): 5,
+    ("resource", "config_paths_excluded"): 5,
+    ("resource", "config_test"): 5,
+    ("resource", "drift_delay_s"): 5,
 }
 
 

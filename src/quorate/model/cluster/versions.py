@@ -41,6 +41,8 @@ class SoftwareInfo(Value, frozen=True, kw_only=True):
     lacks_resource_host: bool = False
     """True if the shared resource host has not responded since the daemon started, long ago. No group can start or
     stop on the node."""
+    has_old_hosts: bool = False
+    """True if resources still run in a resource host of an earlier release, after an in-place upgrade."""
     etcd: NodeEtcdVersions = NodeEtcdVersions()
 
 

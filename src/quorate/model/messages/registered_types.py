@@ -62,12 +62,6 @@ PROBLEMS: Final[Messages] = {
         remedy="change or delete the resource first, or register the new version under another name",
         status=409,
     ),
-    "type_defaults_too_new": Message(
-        "node {node} runs version {version}, which does not know the defaults of resource types",
-        cause="A node of version 1.x ignores these defaults, and drops them when it changes the cluster's properties.",
-        remedy="install this version there, and then run: quorate node upgrade {node!q}",
-        status=409,
-    ),
     "type_file_name": Message(
         "{file} is not the name of a Python file",
         cause="The name of the file without its ending is the name of the resource type.",

@@ -371,6 +371,11 @@ PROBLEMS: Final[Messages] = {
         cause="An upgrade of the package does not restart a node, so that its groups keep running.",
         remedy="use {installed}, while all groups keep running: quorate node upgrade {node!q} --wait",
     ),
+    "resources_run_previous_version": Message(
+        "resources on {node!n} still run with the code of an earlier release, and lack the fixes of this one",
+        cause="In an in-place upgrade, a running resource keeps its resource host until it starts again.",
+        remedy="when its groups may move, run: quorate node restart {node!q} --wait",
+    ),
     "member_runs_previous_etcd": Message(
         "the etcd member of {node!n} runs etcd {running}, but etcd {installed} is installed on its machine",
         cause="An upgrade of etcd does not restart the member. `node upgrade` restarts only the member, and all groups "

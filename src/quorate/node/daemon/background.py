@@ -93,6 +93,7 @@ class BackgroundTasks:
 
         self._context = context
         self._api = api
+        self._hosts = hosts
         self._run_loop = run_loop
         self._listeners = listeners
         self.evictions = EvictionTask(context)
@@ -229,7 +230,7 @@ class BackgroundTasks:
             "read position": self.read_position.run,
             "evictions": self.evictions.run,
             "rolling update": self.rolling_update.run,
-            "installed version": lambda: watch_installed_version(context),
+            "installed version": lambda: watch_installed_version(context, self._hosts.has_old_hosts),
             "upgrade": self.upgrade.run,
             "monitor heartbeats": self.monitors.run,
             "metrics endpoint": self.metrics_endpoint.run,

@@ -91,7 +91,8 @@ class HostConnection:
         self.previous_open: frozenset[str] = frozenset()
         """The previous `running` and `open_resources` while an inventory is processed; otherwise empty."""
         self._path = directory / f"{name}.sock"
-        self._release = PROTOCOL_RELEASE
+        self.release = PROTOCOL_RELEASE
+        """The protocol release of the host, which can outlive an in-place upgrade."""
         self._open_resources: set[str] = set()
         """The resources that are open in the host, online or not. The host is notified of their changes."""
         self._find_related_names = related_names
@@ -156,7 +157,7 @@ class HostConnection:
                 self.running = self.running - {resource} if state.value in STOPPED_STATES else self.running | {resource}
                 self._on_state(resource, state.value, detail, flags_from_report(report))
             case channel.InventoryReport(states=running, locks=locks):
-                self._release = report.release
+                self.release = report.release
                 self._on_locks(self.name, locks)
                 self._awaiting_online.clear()
                 # The host has only the resources that it lists; in case of doubt, Open is sent again.
@@ -294,7 +295,7 @@ class HostConnection:
         return channel.ControlResponse(request, problem=problem if waiting.done() else late)
 
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
-        if unknown := properties_added_after(spec.type, spec.properties, self._release):  # it would refuse all changes
+        if unknown := properties_added_after(spec.type, spec.properties, self.release):  # it would refuse all changes
             spec = replace(
                 spec, stored_properties={name: one for name, one in spec.properties.items() if name not in unknown}
             )

@@ -30,6 +30,7 @@ from quorate.core.replication.replica import (
     ReplicaState,
 )
 from quorate.model.base import replace
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.resources.clones import instance_id, strip_instance_suffix
 from quorate.model.resources.replication import PRIMARY_ONLY_QUORUM, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
@@ -344,6 +345,10 @@ class HostConnections:
             reply(ClusterResponse(message.request_id, await self.handle_program_request(host, message)))
 
         _ = self._spawn(respond(), f"request of {message.resource_id}")
+
+    def has_old_hosts(self) -> bool:
+        """Return True if resources still run in a resource host of an earlier release."""
+        return any(one.running and one.release < PROTOCOL_RELEASE for one in self._connections.values())
 
     def all_reported(self) -> bool:
         """Return True if every resource host has sent its initial list of resource states."""

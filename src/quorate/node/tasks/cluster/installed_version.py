@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
@@ -30,11 +31,10 @@ def installed_version(running: Path) -> str:
     return version if version != running.name else ""
 
 
-async def watch_installed_version(context: NodeContext) -> None:
-    """Poll for a package upgrade, and add the installed version to this node's status. Never returns."""
+async def watch_installed_version(context: NodeContext, has_old_hosts: Callable[[], bool]) -> None:
+    """Report in this node's status what an upgrade has not replaced yet. Never returns."""
     directory, membership = Path(sys.prefix), context.membership
     while True:
         found = await in_thread(installed_version, directory)
-        if found != membership.software.installed_version:
-            membership.software = replace(membership.software, installed_version=found)
+        membership.software = replace(membership.software, installed_version=found, has_old_hosts=has_old_hosts())
         await asyncio.sleep(CHECK_INTERVAL_S)
