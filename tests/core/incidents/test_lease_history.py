@@ -106,6 +106,11 @@ def test_node_that_may_not_renew_blames_neither_its_daemon_nor_the_cluster_datab
     assert cause(2, (), (1.2, 0.004)).endswith("listed it as suspected or down")
 
 
+@pytest.mark.parametrize("latency_s", [0.03, 0.2])
+def test_response_that_comes_too_late_for_a_renewal_is_no_refusal(latency_s: float) -> None:
+    assert "suspected" not in cause(2, (1,), (0.04, latency_s))
+
+
 def test_lost_coordinator_is_named_although_it_has_a_successor() -> None:
     take_over = put(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=9))
     assert cause(2, (1,), change=take_over).startswith("no heartbeat of n1 arrived")

@@ -23,6 +23,7 @@ MAX_SAMPLES: Final = 50
 LATE_FRACTION: Final = 0.25
 """A daemon is late if a report has waited for this part of a lease before the expiry."""
 PROMPT_RESPONSE_S: Final = 0.05
+"""A faster response is not slow. One that arrives this long before the expiry is in time for a renewal."""
 MIN_HISTORY_S: Final = 5.0
 
 
@@ -57,7 +58,7 @@ class LeaseHistory:
         return renewal
 
     def add_report(self, report: SentinelReport, now: float, wall_s: float, lease_s: float) -> LeaseExpiry | None:
-        """Record a report that arrives at `now`. Return what was late, if it is the first one after an expiry.
+        """Record a report that arrives at `now`. If it is the first to show a lease expiry, return the cause.
 
         `lease_s` is the length of this node's lease, which can differ from the cluster's setting.
         """
@@ -83,7 +84,7 @@ class LeaseHistory:
         renewals = [one for one in self._renewals if began_at <= one.sent_at < ended_at]
         wait_s, me = _longest_wait_s(renewals, ended_at), authority.members.get(self._node)
         must_leave = me is not None and me.record.suspicion is not None and me.record.suspicion.must_leave
-        has_response = any(one.response_at is not None for one in renewals)
+        has_response = any((one.response_at or ended_at) < ended_at - PROMPT_RESPONSE_S for one in renewals)
         return LeaseExpiry(
             at_s=round(at_s, 3),
             coordinator=arrivals[-1].coordinator if needed else 0,

@@ -51,7 +51,7 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     at_s: float
     """The wall-clock time at which the lease expired."""
     coordinator: int
-    """The coordinator at that time; 0 if no other node could have acknowledged heartbeats."""
+    """The number of the coordinator at the expiry; 0 if the node was up alone, or knew no coordinator."""
     silent_nodes: tuple[int, ...] = ()
     """The nodes whose acknowledgements the lease needed, and whose heartbeats were missing."""
     silent_ms: int = 0
@@ -63,7 +63,7 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     store_wait_ms: int = 0
     """The longest time for which the daemon waited for the cluster database; 0 if it requested no renewal."""
     was_refused: bool = False
-    """True if the cluster database responded, but its record of this node allowed no renewal."""
+    """True if the member record of this node forbade a renewal, because the node was suspected or down."""
 
 
 class LeaseExpiryStatus(Value, frozen=True, kw_only=True):
