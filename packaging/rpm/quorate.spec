@@ -23,6 +23,8 @@ Recommends: ca-certificates, tzdata
 %install
 cp -al %{tree}/etc %{tree}/usr %{buildroot}
 
+%pre -f %{tree}/usr/lib/quorate/package/bin/check-level
+
 # During %%post, the files of the previous version are still there.
 %posttrans
 /usr/lib/quorate/package/bin/activate

@@ -13,6 +13,7 @@ from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
+from quorate.model.cluster.versions import MIN_COMPATIBLE_RELEASE, PROTOCOL_RELEASE
 
 pytestmark = [
     pytest.mark.root,
@@ -121,6 +122,19 @@ def test_node_keeps_its_version_until_it_is_upgraded_in_place_or_restarted(lab: 
 
 def status(lab: Lab) -> str:
     return execute(lab, 1, "quorate status")
+
+
+@variant
+def test_package_is_not_installed_while_the_functional_level_is_too_low(lab: Lab, tmp_path: Path) -> None:
+    package, saved = build_package(tmp_path, "0.4", "--local"), "/var/lib/quorate/replica.json"
+    versions = "dpkg-query -W -f '${Status} ${Version} ' quorate; readlink /usr/lib/quorate/current"
+    before = execute(lab, 1, versions)
+    lower = f's/"functional_level":{PROTOCOL_RELEASE}/"functional_level":{MIN_COMPATIBLE_RELEASE - 1}/'
+    execute(lab, 1, f"sed -i.kept '{lower}' {saved}")
+    with pytest.raises(AssertionError, match=f"needs level {MIN_COMPATIBLE_RELEASE}"):
+        install(lab, 1, package)
+    execute(lab, 1, f"mv {saved}.kept {saved}")
+    assert execute(lab, 1, versions) == before
 
 
 @variant
