@@ -8,17 +8,21 @@ after each round.
 
 The history keeps every change for ten minutes, so the first rounds only fill it. Each figure is the growth of a
 least-squares line over the last half of the rounds.
+
+The speed of a computer drifts by more than 5 % in an hour. So at the end, the aged cluster and a new one take turns
+with their moves. Only age can make a difference between them.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
+import contextlib
 import json
 import os
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from statistics import linear_regression, mean, median
 from typing import Final
@@ -38,6 +42,8 @@ from quorate.runtime.http_requests import KEEPALIVE_TIMEOUT_S
 
 CHANGES, MOVES, SERVICES = sized((1000, 50, 10), (5, 2, 1))
 """The work of one round."""
+TURNS: Final = sized(12, 1)
+"""How often the aged and the new cluster each make the moves of one round."""
 MAX_GROWTH_PERCENT: Final = 5.0
 WAL_FILES: Final = "etcd's WAL files"
 MAX_WAL_FILES: Final = 6
@@ -50,7 +56,6 @@ DIRECTORIES: Final = ("/var/lib/quorate", "/run/quorate", "/var/log/quorate")
 
 def work(number: int, owner: str) -> None:
     """On node 1: do the work of one round, and leave the web server on `owner`. Print the median time of a move."""
-    moves_s = list[float]()
     with open_cluster() as cluster:
         for change in range(CHANGES):
             cluster.groups.set(GROUP_NAME, {"description": f"round {number:03}, change {change:04}"})
@@ -69,6 +74,13 @@ def work(number: int, owner: str) -> None:
         added[-1].wait()
         for name in names:
             cluster.remove(name)
+    move_back_and_forth(owner)
+
+
+def move_back_and_forth(owner: str) -> None:
+    """On node 1: move the web server between this node and `owner`. Print the median time of a move."""
+    moves_s = list[float]()
+    with open_cluster() as cluster:
         for move in range(MOVES):
             began_s, target = boot_time_s(), owner if move % 2 else "node1"
             cluster.groups.move(GROUP_NAME, to=target)
@@ -151,23 +163,43 @@ def growth_percent(values: Sequence[float]) -> float:
     return 100 * linear_regression(range(len(half)), half).slope * (len(half) - 1) / mean(half)
 
 
-def measure(rounds: int) -> Mapping[str, Sequence[float]]:
-    """Age a new cluster. Return the values of each curve."""
-    found = dict[str, list[float]]()
+@contextlib.contextmanager
+def watched_cluster(name: str) -> Iterator[Scenario]:
+    """Run three nodes with a web server, an open console and a scraper of the metrics."""
     with lab_directory():
-        scenario = Scenario(lab := Lab.create("ageing", 3, "default", namespaces=True, systemd=True), lambda _: None)
+        scenario = Scenario(lab := Lab.create(name, 3, "default", namespaces=True, systemd=True), lambda _: None)
         scenario.bring_up()
         scenario.create_group(failback=False)
-        link, watcher_output = json.loads(scenario.cli(1, "console", "--json")), lab.directory / "node1/output"
+        link = json.loads(scenario.cli(1, "console", "--json"))
         start(lab, "node1", sys.executable, __file__, "watch", link["addresses"][0], link["code"])
-        daemon = lab.backend.node_processes(lab.machine(1))["daemon"]
-        for number in range(rounds):
-            for name, value in (values := live_one_round(scenario, number)).items():
-                found.setdefault(name, []).append(value)
-            print(f"round {number + 1} of {rounds}:", *(f"{value:.1f}" for value in values.values()), flush=True)
-            assert not watcher_output.read_text(), f"the console or the metrics failed: {watcher_output.read_text()}"
-            assert lab.backend.node_processes(lab.machine(1))["daemon"] == daemon, "the daemon has restarted"
+        yield scenario
+
+
+def age(scenario: Scenario, rounds: int) -> Mapping[str, Sequence[float]]:
+    """Age a cluster. Return the values of each curve."""
+    lab, found = scenario.lab, dict[str, list[float]]()
+    daemon, watcher_output = lab.backend.node_processes(lab.machine(1))["daemon"], lab.directory / "node1/output"
+    for number in range(rounds):
+        for name, value in (values := live_one_round(scenario, number)).items():
+            found.setdefault(name, []).append(value)
+        print(f"round {number + 1} of {rounds}:", *(f"{value:.1f}" for value in values.values()), flush=True)
+        assert not watcher_output.read_text(), f"the console or the metrics failed: {watcher_output.read_text()}"
+        assert lab.backend.node_processes(lab.machine(1))["daemon"] == daemon, "the daemon has restarted"
     return found
+
+
+def time_moves_ms(scenario: Scenario) -> float:
+    """Make the moves of one round. Return their median time."""
+    return float(run(scenario.lab, "node1", sys.executable, __file__, "move", "node2", timeout_s=TIMEOUT_S))
+
+
+def compare_moves_ms(aged: Scenario) -> tuple[float, float]:
+    """Return the time of a move in the aged cluster, and in one that has lived through two rounds."""
+    with watched_cluster("young") as young:
+        age(young, 2)
+        turns = [(time_moves_ms(aged), time_moves_ms(young)) for _ in range(TURNS)]
+    print("moves of the aged and the new cluster:", *(f"{one:.0f}/{other:.0f}" for one, other in turns), flush=True)
+    return median(one for one, _ in turns), median(other for _, other in turns)
 
 
 def main() -> None:
@@ -176,7 +208,14 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=sized(100, 2))
     parser.add_argument("--picture", type=Path, help="draw the curves in this SVG file")
     options = parser.parse_args()
-    found = measure(options.rounds)
+    with watched_cluster("ageing") as scenario:
+        found = age(scenario, options.rounds)
+        aged_ms, young_ms = compare_moves_ms(scenario)
+    what, note = (
+        f"ageing, {options.rounds} rounds: a move is slower than in a new cluster by",
+        f"new: {young_ms:.0f} ms",
+    )
+    report(what, 100 * (aged_ms / young_ms - 1), "%", MAX_GROWTH_PERCENT, note=note)
     report(f"ageing, {options.rounds} rounds: {WAL_FILES}, at most", max(found[WAL_FILES]), "", MAX_WAL_FILES)
     for name, values in (curve for curve in found.items() if curve[0] != WAL_FILES):
         what, note = f"ageing, {options.rounds} rounds: growth of {name}", f"{values[-1]:.1f} at the end"
@@ -189,6 +228,8 @@ if __name__ == "__main__":
     match sys.argv[1:]:
         case ["work", number, owner]:
             work(int(number), owner)
+        case ["move", owner]:
+            move_back_and_forth(owner)
         case ["watch", address, code]:
             asyncio.run(watch(address, code))
         case _:
