@@ -60,6 +60,20 @@ def test_output_of_a_test_is_kept_apart_and_has_no_secret() -> None:
     assert "/no/such-test is not installed" in only(missing).what
 
 
+def test_health_check_needs_its_program_and_its_user() -> None:
+    whole = replace(PROGRAM, health_check_program="/bin/true", health_check_user=USER)
+    ready, no_program, no_user, on_disk = check(
+        whole,
+        replace(whole, health_check_program="/no/such-check"),
+        replace(whole, health_check_user="quorate-absent"),
+        replace(whole, health_check_program="/srv/quorate-absent/check"),
+        absent=("/srv/quorate-absent",),
+    )
+    assert (ready.findings, only(on_disk).is_checked) == ((), False)
+    assert only(no_program).what == "/no/such-check is not installed (the health check needs it)"
+    assert only(no_user).what == "the user quorate-absent does not exist (the health check needs it)"
+
+
 def test_what_needs_an_absent_disk_or_address_is_not_checked(tmp_path: Path) -> None:
     (tmp_path / "link.conf").symlink_to("/srv/quorate-absent/shop.conf")
     *unknown, other, typo = check(

@@ -14,7 +14,9 @@ from quorate.core.readiness.schedule import CheckInputs, ReadinessSchedule
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.readiness import ComparedItem, Finding, ReadinessStatus, ResourceReadiness
+from quorate.model.resources.workload import ResourceStatus
 
 FAILS = ResourceReadiness(findings=(Finding(code="config_test", what="nginx -t fails", output="a secret"),))
 NOT_CHECKED = ResourceReadiness(findings=(Finding(code="config_test", what="no disk", is_checked=False),))
@@ -158,6 +160,16 @@ def test_node_checks_only_what_it_could_own_and_knows_what_is_elsewhere() -> Non
     assert [absent_paths_and_addresses(cluster.view, node) for node in (1, 2)] == [(), ("/srv/d", "192.0.2.1")]
     cluster.assigned(1, number=2, phase="stop", to=2)
     assert [is_in_transit(cluster.view, "g", node) for node in (1, 2, 3)] == [True, True, False]
+
+
+@pytest.mark.parametrize(("passed", "required"), [("/opt/check", "/opt/check"), ("/opt/earlier", "")])
+def test_standby_needs_the_program_of_a_health_check_only_once_it_has_passed(passed: str, required: str) -> None:
+    cluster = running()
+    cluster.resource("r", health_check="command:/opt/check --quick")
+    proven = replace(cluster.view.resources["r"].record, health_check=f"command:{passed} --quick")
+    status = ResourceStatus(state="online", proven_digests=("d",), proven_checks=(f"{health_check_digest(proven)}-g",))
+    cluster.status(resources={"r": status})
+    assert plan_checks(cluster.view, 2, "k", ["g"])["r"].request.health_check_program == required
 
 
 class Checker:

@@ -7,13 +7,16 @@ from ipaddress import ip_address
 from typing import Final
 
 from quorate.core.group_run.ports import last_ports
+from quorate.core.group_run.probation import known_good_digests
 from quorate.core.placement.readiness import could_own, is_online_on, status_on_node
 from quorate.core.placement.replicas import healthy_replicas
 from quorate.core.readiness.schedule import CheckInputs
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import referenced_resources, transitive_closure
+from quorate.model.resources.health_check import CommandCheck, parse_health_check
 from quorate.model.resources.node_overrides import effective_values, without_overrides
+from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.virtual_ips import VIRTUAL_IP_PROPERTIES, virtual_ip
 from quorate.model.resources.workload import TRANSITIONAL_STATES, ResourceSpec
@@ -68,11 +71,24 @@ def _request(view: ClusterView, spec: ResourceSpec, node: int) -> ReadinessReque
         mount_point=str(values.get(_MOUNT_POINT_PROPERTIES.get(spec.type, "")) or ""),
         file_owners=owners,
         file_owners_node=owners_node,
+        health_check_program=_proven_check_program(view, spec, node),
+        health_check_user=spec.health_check_user,
         config_test=spec.config_test,
         config_paths=spec.config_paths,
         config_paths_excluded=spec.config_paths_excluded,
         has_node_values=without_overrides(spec.properties) != spec.properties,
     )
+
+
+def _proven_check_program(view: ClusterView, spec: ResourceSpec, node: int) -> str:
+    check = parse_health_check(spec.health_check)
+    if not isinstance(check, CommandCheck):
+        return ""
+    proofs = (
+        *known_good_digests(view, spec.group).get(spec.id, ()),
+        *known_good_digests(view, instance_id(spec.group, node)).get(instance_id(spec.id, node), ()),
+    )
+    return check.arguments[0] if any(one.startswith(health_check_digest(spec)) for one in proofs) else ""
 
 
 def _ports(view: ClusterView, spec: ResourceSpec, node: int) -> tuple[tuple[str, int], ...]:

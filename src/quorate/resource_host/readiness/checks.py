@@ -40,6 +40,7 @@ from quorate.resource_host.readiness.programs import OneShotProcesses, kill_left
 from quorate.resource_host.readiness.units import Unit, check_requirements, read_unit
 from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.resources import UnknownType, canonical_built_in_name, find_type
+from quorate.resources.program_checks import check_program
 from quorate.resources.server_ports import try_bind
 from quorate.sdk.facilities import CannotStart, Program
 
@@ -112,6 +113,7 @@ async def _check(request: ReadinessRequest, batch: ReadinessBatch) -> _Checked:
             checks += (*unit.checks(), *await check_requirements(unit))
         is_installed = all(one.passed for one in checks if one.code.endswith(("_exists", "_installed")))
         checks += (*_path_checks(kind.manifest, values), *_port_checks(request), *_user_id_checks(request))
+        checks += _health_check_requirements(request)
         checks += (
             NodeCheck(code="files_compared", words=f"{path} is equal", passed=True, not_checked="it matches no file")
             for path in request.config_paths
@@ -174,6 +176,12 @@ def _finding(check: NodeCheck, absent: Sequence[str], mask: SecretMask) -> Findi
 def _path_checks(manifest: Manifest, values: Mapping[str, PropertyValue]) -> Iterator[NodeCheck]:
     """Yield the checks of root's paths that would refuse a start. The others only warn."""
     return (one for one in path_checks(manifest.properties, values) if "can become root" not in one.reason)
+
+
+def _health_check_requirements(request: ReadinessRequest) -> Iterator[NodeCheck]:
+    if request.health_check_program:
+        for one in check_program("health_check", request.health_check_program, request.health_check_user):
+            yield replace(one, reason=one.reason or "the health check needs it", file="")
 
 
 def _port_checks(request: ReadinessRequest) -> Iterator[NodeCheck]:
