@@ -31,7 +31,7 @@ import httpx2
 from real_nodes.made_labs import lab_directory, seen_from_here
 
 import curves
-from figures import exit_status, report, sized
+from figures import SMALLEST, exit_status, report, sized
 from other_clusters import run, start
 from quorate.client import open_cluster
 from quorate.lab import cgroup
@@ -145,10 +145,16 @@ def sample(lab: Lab) -> dict[str, float]:
     }
 
 
+def on_node_1(lab: Lab, *words: str) -> float:
+    """Run a function of this file on node 1, in the same size. Return the time of a move that it prints."""
+    size = f"{SMALLEST}={os.environ.get(SMALLEST, '')}"
+    return float(run(lab, "node1", "env", size, sys.executable, __file__, *words, timeout_s=TIMEOUT_S))
+
+
 def live_one_round(scenario: Scenario, number: int) -> dict[str, float]:
     """Do the work of one round, fail a node, and bring it back. Return the sample."""
     lab, owner = scenario.lab, f"node{2 + number % 2}"
-    move_ms = float(run(lab, "node1", sys.executable, __file__, "work", str(number), owner, timeout_s=TIMEOUT_S))
+    move_ms = on_node_1(lab, "work", str(number), owner)
     lab.power_off(owner)
     scenario.wait_until("the group has failed over", lambda: scenario.owner().name != owner, TIMEOUT_S)
     lab.power_on(owner, program=CLI_ARGV)
@@ -188,16 +194,11 @@ def age(scenario: Scenario, rounds: int) -> Mapping[str, Sequence[float]]:
     return found
 
 
-def time_moves_ms(scenario: Scenario) -> float:
-    """Make the moves of one round. Return their median time."""
-    return float(run(scenario.lab, "node1", sys.executable, __file__, "move", "node2", timeout_s=TIMEOUT_S))
-
-
 def compare_moves_ms(aged: Scenario) -> tuple[float, float]:
     """Return the time of a move in the aged cluster, and in one that has lived through two rounds."""
     with watched_cluster("young") as young:
         age(young, 2)
-        turns = [(time_moves_ms(aged), time_moves_ms(young)) for _ in range(TURNS)]
+        turns = [(on_node_1(aged.lab, "move", "node2"), on_node_1(young.lab, "move", "node2")) for _ in range(TURNS)]
     print("moves of the aged and the new cluster:", *(f"{one:.0f}/{other:.0f}" for one, other in turns), flush=True)
     return median(one for one, _ in turns), median(other for _, other in turns)
 
