@@ -43,9 +43,12 @@ def test_neither_the_owner_nor_a_previous_owner_remembers_a_deleted_service() ->
         lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         program = ("--program", "/bin/sleep 86400", f"user={OWN_USER}", "health_check=command:/bin/true")
         quorate_output(lab, 1, "add", "app", *program, "--preferred", "node1")
+        quorate_output(lab, 1, "resource", "checkpoints", "--add", "app/server", str(lab.directory / "state"))
         quorate_output(lab, 1, "resource", "restart", "app/server", "--wait")
         quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
         ids = [shown(lab, "group", "show", "app")["id"], shown(lab, "resource", "show", "app/server")["id"]]
+        quorate_output(lab, 1, "resource", "rename", "app/server", "name-of-its-own")
+        ids.append("name-of-its-own")
         assert {"ClusterView.groups", "ResourceHostRunner._instances", "Instance"} <= tables_with(lab, ids)
 
         quorate_output(lab, 1, "remove", "app", "--yes")

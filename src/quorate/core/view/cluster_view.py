@@ -509,7 +509,8 @@ class ClusterView:
         if previous is not None:
             del self.stored_resources[resource]
             _replace_entry(self.resources_of, previous.record.group, resource, None)
-            self._name_counts[previous.record.name.casefold()] -= 1
+            if (count := self._name_counts.pop(name := previous.record.name.casefold())) > 1:
+                self._name_counts[name] = count - 1
             self._affected.ids.add(previous.record.group)
             self._derive_instances(previous.record.group)
         if (known := record.read(ResourceSpec)) is not None:

@@ -305,6 +305,7 @@ class LocalGroupManager:
             self.delayed_groups.discard(group)
             self._online.discard(group)
             self._pending_status.pop(group, None)
+            self._transient_until.pop(group, None)
 
     def _settled_outputs(self, group: str, run: GroupController) -> list[Output]:
         members, intent = self._view.resources_of.get(group, {}), self._view.intent(group)

@@ -103,6 +103,8 @@ class CheckpointTask:
         ):
             if not self._watched[unused].lock.locked():
                 self._watched[unused].metadata = None
+                if unused[0] not in self._context.view.resources:
+                    del self._watched[unused]
         async with asyncio.TaskGroup() as tasks:
             for spec in specs:
                 for point in spec.checkpoints:

@@ -78,6 +78,12 @@ class GroupKeyValueHandler:
         self._context = context
         self._rates: dict[tuple[_Writer, str], _RateLimiter] = {}
 
+    def _rate_limiter(self, writer: _Writer, key: str) -> _RateLimiter:
+        if (writer, key) not in self._rates:
+            rested_s = boot_time_s() - RATE_LIMIT_BURST_S  # an older limiter allows as much as a new one
+            self._rates = {own: one for own, one in self._rates.items() if one.due_s > rested_s}
+        return self._rates.setdefault((writer, key), _RateLimiter())
+
     async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
         """Handle a key-value request of a program or a resource type. May raise StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
@@ -190,7 +196,7 @@ class GroupKeyValueHandler:
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
             size_bytes = len(encode(written.attributes) if writer == "agent" else record)
-            if not self._rates.setdefault((writer, key), _RateLimiter()).allows(size_bytes, boot_time_s()):
+            if not self._rate_limiter(writer, key).allows(size_bytes, boot_time_s()):
                 return error_response(429, error("group_keys_too_often"))
             unchanged = KeyUnchanged(key, revision) if revision is not None else KeyAbsent(key)
             try:
