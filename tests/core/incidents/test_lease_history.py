@@ -29,13 +29,14 @@ def cause(
     stall_s: float = 0.0,
     lease_s: float = LEASE_S,
     change: Callable[[ClusterView], object] = id,
+    view: ClusterView | None = None,
 ) -> str:
     """Return the cause of an expiry.
 
     Each renewal has the seconds before the expiry at which it is sent, and its latency. The daemon reads nothing
     from `hung_s` before the expiry until `read_s` after it. `change` changes the cache just before the expiry.
     """
-    view = Cluster().view
+    view = view or Cluster().view
     history, lapsed_at = LeaseHistory(node, view), 100 + LAPSED_AT
 
     def add(report: SentinelReport) -> LeaseExpiry | None:
@@ -92,6 +93,15 @@ def test_daemon_that_is_late_only_after_the_expiry_is_no_cause() -> None:
 
 def test_prompt_response_does_not_hide_the_wait_after_it() -> None:
     assert cause(2, (1,), (1.2, 0.004), (1.1, None), (0.5, None)).endswith("did not respond for 1.1 s")
+
+
+def test_slow_renewal_counts_although_the_last_lease_began_with_it() -> None:
+    assert cause(2, (1,), (1.401, 1.1), (0.2, None)).endswith("did not respond for 1.1 s")
+
+
+def test_daemon_that_has_not_read_the_cluster_database_yet_names_all_silent_nodes() -> None:
+    found = cause(2, (1, 3), view=ClusterView())
+    assert found.startswith("no heartbeat of node 1 and node 3 arrived for 1.3 s, and its daemon requested no renewal")
 
 
 def test_long_lease_is_measured_as_a_whole() -> None:

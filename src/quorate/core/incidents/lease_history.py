@@ -79,10 +79,13 @@ class LeaseHistory:
         arrivals = [one for one in self._arrivals if one.received_at >= began_at]
         coordinators = {one.coordinator for one in arrivals}  # the role can move during a lease
         needed = (coordinators | (authority.up().keys() if self._node in coordinators else set())) - {0, self._node}
-        silent = {node: at for node, at in _silent_nodes(report).items() if node in needed}
+        is_known = bool(authority.members)  # a daemon that has just started may not have read who is needed
+        silent = {node: at for node, at in _silent_nodes(report).items() if node in needed or not is_known}
         late = (one for one in arrivals if min(one.received_at, ended_at) - one.made_at >= LATE_FRACTION * lease_s)
         renewals = [one for one in self._renewals if began_at <= one.sent_at < ended_at]
-        wait_s, me = _longest_wait_s(renewals, ended_at), authority.members.get(self._node)
+        # A renewal counts from its request, so the one with which the last lease began may have been the slow one.
+        earlier = [one for one in self._renewals if one.sent_at < began_at < (one.response_at or 0.0)]
+        wait_s, me = _longest_wait_s((*earlier, *renewals), ended_at), authority.members.get(self._node)
         must_leave = me is not None and me.record.suspicion is not None and me.record.suspicion.must_leave
         has_response = any((one.response_at or ended_at) < ended_at - PROMPT_RESPONSE_S for one in renewals)
         return LeaseExpiry(
