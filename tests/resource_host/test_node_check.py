@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import pwd
 import stat
 import subprocess
+import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +54,23 @@ async def results(kind: str, **properties: Any) -> dict[str, tuple[bool, str]]:
     answer = await look(kind, **properties)
     assert answer is not None
     return {check.code: (check.passed, check.reason) for check in answer.checks}
+
+
+@pytest.mark.root
+def test_user_must_be_allowed_to_execute_the_program() -> None:
+    with tempfile.TemporaryDirectory() as directory:
+        (program := Path(directory, "server")).touch(0o700)
+
+        def fault() -> str:
+            found = asyncio.run(results("generic_application", command_line=str(program), user="nobody"))
+            return found["program_installed"][1]
+
+        assert fault() == f"the user nobody may not execute it: {directory} has the mode 700"
+        program.parent.chmod(0o711)
+        assert fault() == f"the user nobody may not execute it: {program} has the mode 700"
+        os.chown(program, 0, pwd.getpwnam("nobody").pw_gid)
+        program.chmod(0o750)
+        assert fault() == ""
 
 
 async def test_program_must_be_an_executable_file_and_its_user_must_exist(tmp_path: Path) -> None:

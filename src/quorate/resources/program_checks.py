@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pwd
 import shutil
+import stat
 from pathlib import Path
 
 from quorate.files.executed_files import read_shebang
@@ -13,14 +15,18 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.resources.packages import install_hint
 
 
-def check_program(name: str, program: str, user: str, directory: str = "/") -> tuple[NodeCheck, ...]:
-    """Check that `program` is executable on this node and that `user` exists. Return both results.
+def check_program(
+    name: str, program: str, user: str, directory: str = "/", *, has_more_rights: bool = False
+) -> tuple[NodeCheck, ...]:
+    """Check that `user` can execute `program` on this node, and that `user` exists. Return both results.
 
     `name` is the resource property that holds `program`. A relative path is resolved against `directory`.
+    `has_more_rights` is True if the program may get rights that the user lacks, as in a systemd unit.
     """
     path = Path(directory, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
     is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))
     fault = "it is not an executable file" if is_unusable else _interpreter_fault(path)
+    fault = fault or ("" if has_more_rights else _permission_fault(path, user))
     return (
         NodeCheck(
             code="program_installed",
@@ -48,6 +54,23 @@ def check_file(name: str, path: str, *, is_compared: bool = False) -> NodeCheck:
 def _interpreter_fault(program: Path) -> str:
     interpreter = next(iter(read_shebang(program)), "")
     return f"its interpreter {interpreter} does not exist" if interpreter and not Path(interpreter).exists() else ""
+
+
+def _permission_fault(program: Path, user: str) -> str:
+    """Return why the mode of a program, or of a directory above it, keeps `user` out. An ACL may allow anything."""
+    with contextlib.suppress(KeyError, OSError):  # a missing user or file is reported as such
+        account, real = (
+            pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user),
+            program.resolve(strict=True),
+        )
+        groups = os.getgrouplist(account.pw_name, account.pw_gid)
+        for path in (*reversed(real.parents), real) if account.pw_uid else ():
+            found = path.stat()
+            of_others = stat.S_IXGRP if found.st_gid in groups else stat.S_IXOTH
+            is_allowed = found.st_mode & (stat.S_IXUSR if found.st_uid == account.pw_uid else of_others)
+            if not is_allowed and not any("acl" in name for name in os.listxattr(path)):
+                return f"the user {user} may not execute it: {path} has the mode {stat.S_IMODE(found.st_mode):o}"
+    return ""
 
 
 def _has_user(name: str) -> bool:

@@ -254,7 +254,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
     except OSError as problem:
         if os.access(program, os.X_OK) and (reason := _interpreter_problem(program, problem)):
             raise OSError(reason) from problem
-        raise
+        raise OSError(problem.errno, problem.strerror) from problem  # the step names the program already
 
 
 def _interpreter_problem(script: str, problem: OSError) -> str:

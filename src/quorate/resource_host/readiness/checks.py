@@ -181,7 +181,7 @@ def _path_checks(manifest: Manifest, values: Mapping[str, PropertyValue]) -> Ite
 def _health_check_requirements(request: ReadinessRequest) -> Iterator[NodeCheck]:
     if request.health_check_program:
         for one in check_program("health_check", request.health_check_program, request.health_check_user):
-            yield replace(one, reason=one.reason or "the health check needs it", file="")
+            yield replace(one, reason=f"{one.reason}; the health check needs it".removeprefix("; "), file="")
 
 
 def _port_checks(request: ReadinessRequest) -> Iterator[NodeCheck]:

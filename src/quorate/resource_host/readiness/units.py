@@ -109,7 +109,7 @@ class Unit(LocalValue):
         before = _COMMAND.findall(self.settings["ExecStartPre"])
         for program, _, ignores in (*before, *_COMMAND.findall(self.settings["ExecStart"])):
             if ignores == "no" and (not before or program == before[0][0] or program.startswith(("/usr/", "/opt/"))):
-                yield from check_program("type", program, self.settings["User"] or "root")
+                yield from check_program("type", program, self.settings["User"] or "root", has_more_rights=True)
         if (group := self.settings["Group"]) and not group.isdecimal():
             yield NodeCheck(code="group_exists", words=f"the group {group} exists", passed=_has_group(group))
         directory = self.settings["WorkingDirectory"]
