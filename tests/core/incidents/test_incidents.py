@@ -9,13 +9,20 @@ from in_memory.task_context import REPORT
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
+from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS
 from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAILURE_WAIT_S, IncidentRecorder
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
-from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import (
+    CoordinatorRecord,
+    JoinRequest,
+    MemberRecord,
+    NodeFailureHistory,
+    SuspicionRecord,
+)
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.records import StorePosition, WatchEvent
@@ -112,6 +119,21 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
     ]
     assert incident.began_s == WALL_S + 9.5
     assert not seen.book.in_progress
+
+
+def test_takeover_that_waited_for_the_expulsion_limit_says_so_and_keeps_the_time_of_the_failure() -> None:
+    seen = Watched()
+    seen.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", expulsion_limit=1))
+    seen.cluster.put(f"{keys.NODE_FAILURES}3", NodeFailureHistory(last_counted="3.z", expulsions=(WALL_S,)))
+    seen.suspected(2, 10.0)
+    seen.down(2, 600.0)
+    seen.decided("g", 600.0)
+    seen.said("g", 600.5)
+    incident, view = seen.one(), seen.cluster.view
+    assert (500, "n2", "cannot be declared down, because failover is suspended") in told(incident)
+    seen.cluster.put(keys.INCIDENT + incident.id, incident)
+    down = replace(view.authority.members[2].record, at_s=WALL_S + 600, stopped_at_s=WALL_S + 600)
+    assert describe_down_cause(view, down, lambda at_s: f" at {at_s - WALL_S}") == "it failed at 9.5"
 
 
 @pytest.mark.parametrize("wrong_s", [-300.0, 0.0, 300.0])

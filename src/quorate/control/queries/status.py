@@ -294,7 +294,8 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     if is_running_non_member(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
-    why = f": {describe_down_cause(member, partial(format_time_suffix, view, wall_s))}" if member is not None else ""
+    when = partial(format_time_suffix, view, wall_s)
+    why = f": {describe_down_cause(view, member, when)}" if member is not None else ""
     why = ": it waits for its new machine" if view.nodes[node].record.awaits_machine else why
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 

@@ -146,7 +146,7 @@ def _explain_node_state(view: ClusterView, node: int, decision_time: DecisionTim
     sentences.append(f"{name} {_state_text(view, node, decision_time)}")
     if member is not None and member.record.state != "up":
         if node in view.authority.joins:
-            sentences.append(f"before that, {describe_down_cause(member.record, decision_time.when)}")
+            sentences.append(f"before that, {describe_down_cause(view, member.record, decision_time.when)}")
         sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
         attestation = member.record.attestation or power_off_attestation_of(member.record)
         if attestation is not None:
@@ -202,7 +202,7 @@ def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> st
     if member is None:
         return "has never been up"
     if member.record.state != "up":
-        return f"is down, because {describe_down_cause(member.record, decision_time.when)}"
+        return f"is down, because {describe_down_cause(view, member.record, decision_time.when)}"
     has_groups = any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
     at = decision_time.when(intent.requested_at_s)
     for holds, text in (

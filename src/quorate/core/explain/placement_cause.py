@@ -81,25 +81,32 @@ def _describe_trigger(view: ClusterView, current: Assignment, first: Reason, whe
             return ""
 
 
-def down_since_s(member: MemberRecord) -> float:
-    """Return the Unix time at which a node stopped or failed, which can be long before it was declared down."""
+def describe_down_cause(view: ClusterView, member: MemberRecord, when: Callable[[float], str]) -> str:
+    """Return why a node is down, such as "it failed at 22:07". That can be long before it was declared down."""
+    failed_s = _incident_began_s(view, member.node, member.at_s) if member.proof != "released" else 0.0
+    return f"it {_LOSSES.get(member.proof, 'failed')}{when(failed_s or _down_since_s(member))}"
+
+
+def _down_since_s(member: MemberRecord) -> float:
     return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
 
 
-def describe_down_cause(member: MemberRecord, when: Callable[[float], str]) -> str:
-    """Return why a node is down, such as "it failed at 22:07"."""
-    return f"it {_LOSSES.get(member.proof, 'failed')}{when(down_since_s(member))}"
+def _incident_began_s(view: ClusterView, node: int, at_s: float) -> float:
+    """Return the Unix time at which the loss of `node` began that was not over at `at_s`; 0.0 if none is recorded."""
+    for incident in (known.record for known in view.incidents.values()):
+        ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
+        if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= at_s <= ended_s:
+            return incident.began_s
+    return 0.0
 
 
 def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
     """Return the Unix time at which `node` failed and so caused the placement `current`; 0.0 if unknown."""
-    for incident in (known.record for known in view.incidents.values()):
-        ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
-        if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= current.at_s <= ended_s:
-            return incident.began_s
+    if began_s := _incident_began_s(view, node, current.at_s):
+        return began_s
     member = view.authority.members.get(node)
     return (
-        _before(down_since_s(member.record), current) if member is not None and member.record.state == "down" else 0.0
+        _before(_down_since_s(member.record), current) if member is not None and member.record.state == "down" else 0.0
     )
 
 

@@ -27,6 +27,7 @@ from quorate.core.incidents.lease_expiry import (
 )
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
+from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.network.discovery import timings_of
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -62,6 +63,7 @@ class ObservedSuspicion(MutableState):
     at_s: float
     silent_s: float
     author: int
+    is_failover_suspended: bool
 
 
 class IncidentRecorder:
@@ -167,7 +169,10 @@ class IncidentRecorder:
             self._suspected.pop(node, None)
         elif suspicion is not None and node not in self._suspected:
             at_s, silent_s = now_s - suspicion.age_s(self._node, wall_s), suspicion.silent_ms / 1000
-            self._suspected[node] = ObservedSuspicion(record.incarnation, at_s, silent_s, suspicion.author)
+            is_suspended = remaining_expulsions(view, wall_s) == 0
+            self._suspected[node] = ObservedSuspicion(
+                record.incarnation, at_s, silent_s, suspicion.author, is_suspended
+            )
         if before is None or before.state != "up":
             if before is not None and record.proof not in {"", before.proof}:  # an admitted node has no proof
                 self._add_proof_entry(view, record, now_s)
@@ -220,6 +225,8 @@ class IncidentRecorder:
             made.timeline.add(detected_s - silent_s, lost, "silent")
         if seen is not None:
             made.timeline.add(seen.at_s, node_name(view, seen.author), "suspects", suspect=lost)
+            if seen.is_failover_suspended and now_s - seen.at_s > timings_of(view.cluster_spec).takeover_bound_s:
+                made.timeline.add(seen.at_s, lost, "failover_suspended")
         made.timeline.add(now_s, lost, "declared_down", proof=proof_text)
         for group, now in self._owned.items():
             if now.owner != member.node or now.incarnation != member.incarnation or now.phase == "hold":

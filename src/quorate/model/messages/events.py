@@ -208,6 +208,11 @@ TIMELINE_ENTRIES: Final[Messages] = {
     "failed_again": Message(
         "cannot run group {group} either", cause="A resource of the group failed on the next owner, too."
     ),
+    "failover_suspended": Message(
+        "cannot be declared down, because failover is suspended",
+        cause="As many nodes as `expulsion_limit` allows had failed before, or the groups kept running during a "
+        "maintenance of the cluster.",
+    ),
     "gave_up": Message(
         "cannot run group {group} any more: {reason}",
         cause="Restarts did not help the failed resource, so its group has to leave the node.",
