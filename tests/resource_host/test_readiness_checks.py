@@ -61,16 +61,17 @@ def test_output_of_a_test_is_kept_apart_and_has_no_secret() -> None:
 
 
 def test_health_check_needs_its_program_and_its_user() -> None:
-    whole = replace(PROGRAM, health_check_program="/bin/true", health_check_user=USER)
-    ready, no_program, no_user, on_disk = check(
+    whole = replace(PROGRAM, health_check_program="/bin/true")
+    ready, no_program, no_user, *on_disks = check(
         whole,
-        replace(whole, health_check_program="/no/such-check"),
+        replace(whole, health_check_program="/usr/no-check", waits_for=("pool",)),
         replace(whole, health_check_user="quorate-absent"),
         replace(whole, health_check_program="/srv/quorate-absent/check"),
+        replace(whole, health_check_program="/srv/quorate-pool/check", waits_for=("pool",)),
         absent=("/srv/quorate-absent",),
     )
-    assert (ready.findings, only(on_disk).is_checked) == ((), False)
-    assert only(no_program).what == "/no/such-check is not installed (the health check needs it)"
+    assert (ready.findings, [only(one).is_checked for one in on_disks]) == ((), [False, False])
+    assert only(no_program).what == "/usr/no-check is not installed (the health check needs it)"
     assert only(no_user).what == "the user quorate-absent does not exist (the health check needs it)"
 
 

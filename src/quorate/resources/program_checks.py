@@ -26,7 +26,8 @@ def check_program(
     path = Path(directory, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
     is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))
     fault = "it is not an executable file" if is_unusable else _interpreter_fault(path)
-    fault = fault or ("" if has_more_rights else _permission_fault(path, user))
+    if "/" in program and not has_more_rights:  # for a bare name, the user may find another file than root
+        fault = fault or _permission_fault(path, user)
     return (
         NodeCheck(
             code="program_installed",

@@ -27,12 +27,13 @@ _PATH_PROPERTIES: Final = _MOUNT_POINT_PROPERTIES | {"ocf:heartbeat:symlink": "l
 
 def plan_checks(view: ClusterView, node: int, key: str, groups: Iterable[str]) -> dict[str, CheckInputs]:
     """Return the inputs for each resource of `groups` that `node` could own, by id. `key` names the key of digests."""
-    return {
-        spec.id: CheckInputs(_request(view, spec, node), view.resources[spec.id].revision, key, group)
-        for group in groups
-        if group in view.stored_groups and could_own(view, group, node)
-        for spec in view.resources_of.get(group, {}).values()
-    }
+    planned = dict[str, CheckInputs]()
+    for group in (one for one in groups if one in view.stored_groups and could_own(view, one, node)):
+        programs = _proven_check_programs(view, group, node)
+        for spec in view.resources_of.get(group, {}).values():
+            request = _request(view, spec, node, programs.get(spec.id, ""))
+            planned[spec.id] = CheckInputs(request, view.resources[spec.id].revision, key, group)
+    return planned
 
 
 def is_in_transit(view: ClusterView, group: str, node: int) -> bool:
@@ -47,7 +48,7 @@ def is_in_transit(view: ClusterView, group: str, node: int) -> bool:
     return any(one is not None and (one.state in TRANSITIONAL_STATES or one.restart_at_s) for one in statuses)
 
 
-def _request(view: ClusterView, spec: ResourceSpec, node: int) -> ReadinessRequest:
+def _request(view: ClusterView, spec: ResourceSpec, node: int, health_check_program: str) -> ReadinessRequest:
     members, is_running = view.resources_of[spec.group], spec.is_replicated or is_online_on(view, spec, node)
     providers = transitive_closure(
         spec.id, lambda own: referenced_resources(members[own].depends_on) if own in members else ()
@@ -71,7 +72,7 @@ def _request(view: ClusterView, spec: ResourceSpec, node: int) -> ReadinessReque
         mount_point=str(values.get(_MOUNT_POINT_PROPERTIES.get(spec.type, "")) or ""),
         file_owners=owners,
         file_owners_node=owners_node,
-        health_check_program=_proven_check_program(view, spec, node),
+        health_check_program=health_check_program,
         health_check_user=spec.health_check_user,
         config_test=spec.config_test,
         config_paths=spec.config_paths,
@@ -80,15 +81,17 @@ def _request(view: ClusterView, spec: ResourceSpec, node: int) -> ReadinessReque
     )
 
 
-def _proven_check_program(view: ClusterView, spec: ResourceSpec, node: int) -> str:
-    check = parse_health_check(spec.health_check)
-    if not isinstance(check, CommandCheck):
-        return ""
-    proofs = (
-        *known_good_digests(view, spec.group).get(spec.id, ()),
-        *known_good_digests(view, instance_id(spec.group, node)).get(instance_id(spec.id, node), ()),
-    )
-    return check.arguments[0] if any(one.startswith(health_check_digest(spec)) for one in proofs) else ""
+def _proven_check_programs(view: ClusterView, group: str, node: int) -> dict[str, str]:
+    """Return the programs of the group's health checks that have passed on some node, by resource id."""
+    checks = ((spec, parse_health_check(spec.health_check)) for spec in view.resources_of.get(group, {}).values())
+    commands = [(spec, check.arguments[0]) for spec, check in checks if isinstance(check, CommandCheck)]
+    proofs = known_good_digests(view, group) | known_good_digests(view, instance_id(group, node)) if commands else {}
+    return {
+        spec.id: program
+        for spec, program in commands
+        for own in (spec.id, instance_id(spec.id, node))
+        if any(one.startswith(health_check_digest(spec)) for one in proofs.get(own, ()))
+    }
 
 
 def _ports(view: ClusterView, spec: ResourceSpec, node: int) -> tuple[tuple[str, int], ...]:

@@ -93,7 +93,7 @@ class ReadinessRequest(Value, frozen=True, kw_only=True):
     """The `file_owners` that the node `file_owners_node` has reported."""
     file_owners_node: str = ""
     health_check_program: str = ""
-    """The program of a health check that has passed on some node. A check that has never passed stops nothing."""
+    """The program of a health check that has passed on some node. A mistyped check must not make all nodes unready."""
     health_check_user: str = ""
     config_test: str = ""
     config_paths: tuple[str, ...] = ()

@@ -48,6 +48,7 @@ EXIT_NOT_CHECKED: Final = 77
 """The exit status with which a configuration test says that it cannot judge, as in Automake's tests."""
 MAX_EXAMINED_FILES: Final = 200
 """How many files near the top of a file system are examined to find the users that own its data."""
+_SYSTEM_DIRECTORIES: Final = ("/bin", "/etc", "/sbin", "/usr")
 _PATH_OR_ADDRESS: Final = re.compile(r"/[^\s\"'`:,;()<>\[\]]+|\d+(?:\.\d+){3}|(?<=\[)[0-9a-f:]+(?=\])")
 _MISSING_ADDRESS: Final = re.compile(r"cannot assign|EADDRNOTAVAIL|not available|\bbind\b.* failed", re.IGNORECASE)
 _MISSING_FILE: Final = re.compile(
@@ -179,9 +180,14 @@ def _path_checks(manifest: Manifest, values: Mapping[str, PropertyValue]) -> Ite
 
 
 def _health_check_requirements(request: ReadinessRequest) -> Iterator[NodeCheck]:
-    if request.health_check_program:
-        for one in check_program("health_check", request.health_check_program, request.health_check_user):
-            yield replace(one, reason=f"{one.reason}; the health check needs it".removeprefix("; "), file="")
+    if not (path := request.health_check_program):
+        return
+    program, user = check_program("health_check", path, request.health_check_user or "root")
+    if request.waits_for and not program.passed and not is_below(path, _SYSTEM_DIRECTORIES):
+        # An agent or a script may mount a disk there.
+        program = replace(program, not_checked=f"{request.waits_for[0]} does not run on this node")
+    for one in (program, user):
+        yield replace(one, reason=f"{one.reason}; the health check needs it".removeprefix("; "), file="")
 
 
 def _port_checks(request: ReadinessRequest) -> Iterator[NodeCheck]:
