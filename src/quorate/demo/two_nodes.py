@@ -46,6 +46,8 @@ class TwoNodeDemo(WebServerDemo):
         self.wait_until_all_vote()
         self.start_stale_node(owner, other)
         self.wait_until_all_vote()
+        # The next step expects no change, but the failback first waits for the node's readiness check.
+        self.scenario.wait_until(f"the group is back on {self.preferred}", self.is_on_preferred_owner, 60.0)
         if not lab.plan.namespaces:
             return
         self.step(
@@ -121,6 +123,11 @@ class TwoNodeDemo(WebServerDemo):
     def holder(self) -> str:
         """Return the name of the node that controls the quorum storage."""
         return str(self.scenario.cli_json("quorum", "show")["holder"])
+
+    def is_on_preferred_owner(self) -> bool:
+        """Return True if the group is online on its preferred owner, and serves the client from there."""
+        group = self.scenario.cli_json("group", "show", GROUP_NAME)
+        return group["state"] == "online" and group["owner"] == self.scenario.serving_node() == self.preferred
 
     def up(self) -> set[str]:
         """Return the names of the nodes that are up, according to any node that responds."""
