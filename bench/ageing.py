@@ -9,8 +9,8 @@ after each round.
 The history keeps every change for ten minutes, so the first rounds only fill it. Each figure is the growth of a
 least-squares line over the last half of the rounds.
 
-The speed of a computer drifts by more than 5 % in an hour. So at the end, the aged cluster and a new one take turns
-with their moves. Only age can make a difference between them.
+The speed of the computer can vary by more than 5 % during a run. So the benchmark ends with a control: it measures
+moves alternately in the aged cluster and in a new one.
 """
 
 from __future__ import annotations
@@ -195,7 +195,7 @@ def age(scenario: Scenario, rounds: int) -> Mapping[str, Sequence[float]]:
 
 
 def compare_moves_ms(aged: Scenario) -> tuple[float, float]:
-    """Return the time of a move in the aged cluster, and in one that has lived through two rounds."""
+    """Return the time of a move in the aged cluster, and in a new one after two rounds, in milliseconds."""
     with watched_cluster("young") as young:
         age(young, 2)
         turns = [(on_node_1(aged.lab, "move", "node2"), on_node_1(young.lab, "move", "node2")) for _ in range(TURNS)]
@@ -212,11 +212,8 @@ def main() -> None:
     with watched_cluster("ageing") as scenario:
         found = age(scenario, options.rounds)
         aged_ms, young_ms = compare_moves_ms(scenario)
-    what, note = (
-        f"ageing, {options.rounds} rounds: a move is slower than in a new cluster by",
-        f"new: {young_ms:.0f} ms",
-    )
-    report(what, 100 * (aged_ms / young_ms - 1), "%", MAX_GROWTH_PERCENT, note=note)
+    what = f"ageing, {options.rounds} rounds: extra time of a move, compared with a new cluster"
+    report(what, 100 * (aged_ms / young_ms - 1), "%", MAX_GROWTH_PERCENT, note=f"new: {young_ms:.0f} ms")
     report(f"ageing, {options.rounds} rounds: {WAL_FILES}, at most", max(found[WAL_FILES]), "", MAX_WAL_FILES)
     for name, values in (curve for curve in found.items() if curve[0] != WAL_FILES):
         what, note = f"ageing, {options.rounds} rounds: growth of {name}", f"{values[-1]:.1f} at the end"

@@ -92,7 +92,7 @@ def _down_since_s(member: MemberRecord) -> float:
 
 
 def _incident_began_s(view: ClusterView, node: int, at_s: float) -> float:
-    """Return the Unix time at which the loss of `node` began that was not over at `at_s`; 0.0 if none is recorded."""
+    """Return the Unix time at which `node` failed, from the incident that includes `at_s`; 0.0 if there is none."""
     for incident in (known.record for known in view.incidents.values()):
         ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
         if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= at_s <= ended_s:

@@ -23,7 +23,7 @@ MAX_SAMPLES: Final = 50
 LATE_FRACTION: Final = 0.25
 """A daemon is late if a report has waited for this part of a lease before the expiry."""
 PROMPT_RESPONSE_S: Final = 0.05
-"""A faster response is not slow. One that arrives this long before the expiry is in time for a renewal."""
+"""Seconds below which a latency is normal. A response needs this margin before the expiry to renew the lease."""
 MIN_HISTORY_S: Final = 5.0
 
 
