@@ -299,9 +299,9 @@ def test_prober_records_one_outage_when_a_machine_loses_power_and_returns(lab: L
         power_on(lab, 2)
         wait_for_answers(path, 5, after_ms=boot_time_s() * 1000)
     probes = read_probes(path)
-    (outage,) = find_outages(probes)
+    # On a busy machine, a slow response also makes a gap. Only the power loss makes probes fail.
+    (outage,) = (found for found in find_outages(probes) if found.failed)
     assert outage.begin_ms <= began_s * 1000 + outage.length_ms
-    assert outage.failed > 0
     assert (outage.node_before, outage.node_after) == ("node2", "node2")
     assert find_split_brain(probes) == []
 
