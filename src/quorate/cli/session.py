@@ -162,10 +162,8 @@ def print_problem(problem: Problem) -> None:
     """Print an error or warning to standard error, with its code, location and remedy."""
     where = f" at {problem.where}" if problem.where else ""
     echo(f"{problem.severity.value}: {problem.what} [{problem.code}{where}]", err=True)
-    if problem.remedy:
-        echo(f"  → {problem.remedy}", err=True)
-    if problem.override:
-        echo(f"  → to continue anyway, use {problem.override}", err=True)
+    for remedy in problem.remedies:
+        echo(f"  → {remedy}", err=True)
 
 
 def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:

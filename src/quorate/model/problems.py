@@ -52,6 +52,14 @@ class Problem(Value, frozen=True, kw_only=True):
     override: str | None = None
     """The option that turns this error into a warning. None if there is none."""
 
+    @property
+    def remedies(self) -> list[str]:
+        """Return the lines that say what to do: the remedy, and the override unless the remedy names it."""
+        lines = [self.remedy] if self.remedy else []
+        if self.override and self.override not in self.remedy:
+            lines.append(f"to continue anyway, use {self.override}")
+        return lines
+
 
 def error(code: str, *, where: str = "", override: str | None = None, similar: str = "", **values: object) -> Problem:
     """Build a `Problem` with error severity from the message catalog's entry for `code`.

@@ -43,9 +43,7 @@ def wrap_text(text: str, width: int) -> str:
 def format_dialog_problem(problem: Problem) -> Content:
     """Format an error or warning, with its remedies, for a dialog."""
     what = Content.assemble((f"{STATE_ICONS['risk'][0]} {printable_text(problem.what)}", "$warning"))
-    remedies = [printable_text(problem.remedy)] if problem.remedy else []
-    remedies += [f"to continue anyway, use {problem.override}"] if problem.override else []
-    return Content("\n").join([what, *(Content(f"  → {remedy}") for remedy in remedies)])
+    return Content("\n").join([what, *(Content(f"  → {printable_text(remedy)}") for remedy in problem.remedies)])
 
 
 class Dialog(ModalScreen[R]):

@@ -252,7 +252,7 @@ TIMELINE_ENTRIES: Final[Messages] = {
         cause="The group has stopped on its previous owner, and can start on its next owner now.",
     ),
     "suspends": Message(
-        "has no lease any more, and suspends its groups",
+        "has no lease any more, and suspends any groups that it runs",
         cause="The node freezes the groups that allow it, and kills the others.",
     ),
     "suspects": Message(
