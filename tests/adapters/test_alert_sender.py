@@ -115,6 +115,14 @@ async def test_webhook_gets_json_and_its_token(web: tuple[str, list[bytes]]) -> 
     assert why == "status 403", "an answer without a text needs no colon"
 
 
+async def test_webhook_that_refuses_the_connection_is_reported_without_its_secret_url() -> None:
+    receiver = AlertReceiver(name="chat", mode="webhook", target="")
+    why = await RealAlertSender().send(receiver, {"url": "http://127.0.0.9:1/t0ken"}, MESSAGE)
+    assert "the webhook's port 1" in why
+    assert "127.0.0.9" not in why
+    assert "t0ken" not in why
+
+
 async def test_command_gets_json_as_its_user_and_a_failure_is_explained(tmp_path: Path) -> None:
     program, found = tmp_path / "tell", tmp_path / "found"
     program.write_text(f"#!/bin/sh\nid -un > {found}\ncat >> {found}\n")
@@ -127,6 +135,8 @@ async def test_command_gets_json_as_its_user_and_a_failure_is_explained(tmp_path
     assert (await RealAlertSender().send(receiver, {}, MESSAGE)).endswith("status 3")
     program.write_text("#!/bin/sh\necho no line free >&2\nexit 3\n")
     assert "status 3: no line free" in await RealAlertSender().send(receiver, {}, MESSAGE)
+    program.chmod(0o644)
+    assert await RealAlertSender().send(receiver, {}, MESSAGE) == f"{program} cannot be run: Permission denied"
     stranger = AlertReceiver(name="pager", mode="command", target=str(program), user="nobody-like-this")
     assert "no user nobody-like-this" in await RealAlertSender().send(stranger, {}, MESSAGE)
 

@@ -80,10 +80,10 @@ class Person:
             await self.pilot.press("down")
         pytest.fail(f"{name} cannot be selected")
 
-    async def click(self, text: str, button: int = 1) -> None:
+    async def click(self, text: str, button: int = 1, times: int = 1) -> None:
         """Click on a text."""
         y, x = next((y, line.index(text)) for y, line in enumerate(self.lines) if text in line)
-        assert await self.pilot.click(offset=(x, y), button=button)
+        assert await self.pilot.click(offset=(x, y), button=button, times=times)
 
 
 @asynccontextmanager
@@ -165,6 +165,16 @@ async def test_node_is_paused_with_the_mouse(line: CommandLine) -> None:
         await ann.sees("No group moves, starts or stops.")
         await ann.click("[ Pause node2 ]")
         await ann.sees("‖ paused")
+
+
+async def test_click_selects_a_group_and_a_double_click_opens_it(line: CommandLine) -> None:
+    async with person(line) as ann:
+        await ann.click("● online")
+        await ann.sees("▸ web")
+        await ann.click("GROUP", times=2)  # a heading is no object
+        await ann.sees("▸ web", "NODE")
+        await ann.click("■ failed", times=2)
+        await ann.sees("RESOURCE", "db-program")
 
 
 async def test_escape_ends_the_dialog_without_a_change(line: CommandLine) -> None:

@@ -145,8 +145,8 @@ def test_time_in_which_no_process_runs_is_measured_as_a_stall(tmp_path: Path) ->
 
 
 def test_coverage_may_rise_but_not_fall() -> None:
-    found = branch_coverage.problems({"api": 89.96, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
-    assert [line.split()[0] for line in found] == ["api"]
+    found = branch_coverage.problems({"api": 89.9999, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
+    assert [line.partition(":")[0] for line in found] == ["api has fallen to 89.99 %, below 90 %"]
     assert branch_coverage.read_floors(ROOT)["core"] >= 95
 
 

@@ -49,7 +49,9 @@ def read_floors(root: Path) -> dict[str, float]:
 def problems(figures: Mapping[str, float], floors: Mapping[str, float]) -> list[str]:
     """Return a line for each package that is below its floor."""
     return [
-        f"{package} has fallen to {figure:.1f} %, below {floors[package]} %: test the new code, or remove it"
+        # Rounded down, so that the figure never looks equal to the floor.
+        f"{package} has fallen to {int(figure * 100) / 100} %, below {floors[package]} %: "
+        "test the new code, or remove it"
         for package, figure in figures.items()
         if figure < floors.get(package, 0.0)
     ]
