@@ -375,15 +375,17 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
     assert join(cluster, "node3", token(cluster), "--network=a=10.77.1.3/24")[0] == 0, "it finds network b itself"
 
 
-def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(cluster: Cluster) -> None:
+def test_reinstalled_machine_joins_after_the_proposed_replacement_and_version(cluster: Cluster) -> None:
     lose(cluster, "node3")
     (cluster.lab.directory / "node3" / machine_disk.IMAGE_FILE).unlink()
     cluster.lab.power_on("node3", None)
     status, said = join(cluster, "node3")
     assert (status, "name_of_lost_node" in said) == (2, True), said
-    (evict, *_) = commands_in(said)
-    execute(cluster, "node1", evict)
-    until("the lost node is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
+    (proposed, *_) = commands_in(said)
+    assert proposed.words == "node replace node3 HOST"
+    # These machines have no ssh. Without HOST, the command only evicts; test_day_two.py runs it with a host.
+    said = execute(cluster, "node1", proposed._replace(words=proposed.words.replace("HOST", "--confirm-off")))
+    assert "waits for a machine that joins" in said
     status, said = join(cluster, "node3", program=other_release(cluster, PROTOCOL_RELEASE + 2))
     assert (status, f"as on the other nodes: {VERSION}" in said) == (2, True), said
     status, said = join(cluster, "node3")
