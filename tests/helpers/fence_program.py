@@ -5,6 +5,7 @@ error:
 
 - `fail`: the device does not respond.
 - `hang`: the agent hangs, with a child process.
+- `slow`: the action `off` lasts until the file `continue` exists, but at most a minute.
 - `echo`: it prints its parameters.
 - `encode`: it prints a password as libraries log it.
 - `flood`: it prints 32 MiB.
@@ -30,6 +31,10 @@ match given.get("how"):
         child = subprocess.Popen(["sleep", "600"])
         (folder / "child").write_text(str(child.pid))
         time.sleep(600)
+    case "slow" if given["action"] == "off":
+        for _ in range(600):
+            if not (folder / "continue").exists():
+                time.sleep(0.1)
     case "echo":
         print(given)
         sys.exit(1)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from fence_program import install
 from own_user import OWN_USER
-from real_nodes.made_labs import on_loopback, quorate, shown
+from real_nodes.made_labs import A_PROGRAM, on_loopback, quorate, quorate_output, shown, voters_up
 from real_nodes.under_watch import until
 
 from quorate.core.authority.timings import WIDE_TIMINGS
@@ -76,3 +76,33 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     history = shown(lab, "fence", "list", "pdu")["history"]
     assert [call["succeeded"] for call in history] == [True]
     assert history[0]["duration_ms"] < WIDE_TIMINGS.declaration_wait_s * 1000
+
+
+def test_no_node_calls_a_device_twice_that_is_slower_than_the_lease() -> None:
+    with on_loopback("d-slow-pdu", 3) as lab:
+        short = lab.directory.parent
+        lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
+        until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
+        know_agents(lab, short / "agents")
+        until("its service is back", lambda: bool(shown(lab, "fence", "list")), TIMEOUT_S)
+        (short / "7").write_text("on")
+        (short / "calls").touch()
+        device = ["--agent", "fence_of_tests", "--node", "node3=7", "--set", f"folder={short}", "--set", "how=slow"]
+        quorate_output(lab, 1, "fence", "create", "pdu", *device)
+        quorate_output(lab, 1, "group", "create", "db", "--preferred", "node3", "--set", "required_proof=fenced")
+        program = (*A_PROGRAM, "--set", "command_line=/bin/sleep 86394.5")
+        quorate_output(lab, 1, "resource", "create", "app", "--group", "db", *program)
+        quorate_output(lab, 1, "group", "start", "db", "--wait")
+        until("node3 owns it", lambda: shown(lab, "group", "show", "db").get("owner") == "node3", TIMEOUT_S)
+
+        lab.power_off(3)
+        until("node3 is down", lambda: shown(lab, "node", "show", "node3").get("proof") == "lease_over", TIMEOUT_S)
+        until("the device is called", lambda: "off" in (short / "calls").read_text(), TIMEOUT_S)
+        assert "required_proof_missing" in quorate_output(lab, 1, "status")
+        (short / "continue").touch()
+
+        until("it has left", lambda: shown(lab, "group", "show", "db").get("owner") in {"node1", "node2"}, TIMEOUT_S)
+        calls = (short / "calls").read_text().count("off")
+        until("all have ended", lambda: len(shown(lab, "fence", "list", "pdu").get("history", ())) >= calls, TIMEOUT_S)
+        callers = [call["by"] for call in shown(lab, "fence", "list", "pdu")["history"]]
+        assert len(callers) == len(set(callers)), "the coordinator and the author of the suspicion may each call once"

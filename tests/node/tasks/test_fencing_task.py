@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
@@ -17,7 +17,7 @@ from quorate.adapters.encryption import Keyring, generate_key
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import DEFAULT_TIMINGS
-from quorate.core.fencing.schedule import SELF_FENCE_GRACE_S
+from quorate.core.fencing.schedule import FENCE_RETRY_INTERVAL_S, SELF_FENCE_GRACE_S
 from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -25,10 +25,14 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.fencing import FenceDevice, FenceHistory
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
-from quorate.model.records import Put, WatchEvent
+from quorate.model.records import Delete, Put, WatchEvent
+from quorate.model.resources.proofs import ProofLevel
+from quorate.model.resources.workload import Assignment, GroupSpec
 from quorate.model.security.secret import fence_associated_data
 from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.ports.fencing import FenceAgentResult
+from quorate.runtime.overriding import override
+from quorate.runtime.threads import in_thread
 
 KEYS = generate_key()
 TICK_S = 0.05
@@ -97,7 +101,7 @@ class World:
             await (each(number) if each is not None else self.look())
             if number == steps:
                 enough.set()
-            await asyncio.sleep(0)
+            await in_thread(int)  # each call decrypts in a thread, so the steps must not outrun threads
 
         running = asyncio.create_task(self.keeper(stepped).run())
         await enough.wait()
@@ -169,10 +173,17 @@ async def test_fencing_is_retried_and_no_proof_is_written_if_every_call_fails(
         assert "the cluster waits until its lease has expired" in logged(capsys)[-1]
 
 
-async def test_node_that_cleared_the_suspicion_is_not_fenced_although_the_cache_is_stale() -> None:
+@pytest.mark.parametrize(
+    "now",
+    [
+        MemberRecord(node=3, state="up", incarnation="3.a"),
+        MemberRecord(node=3, state="down", incarnation="3.a", proof="ended"),
+    ],
+    ids=["cleared", "stopped its resources"],
+)
+async def test_node_that_is_no_longer_suspected_is_not_fenced_although_the_cache_is_stale(now: MemberRecord) -> None:
     async with world(device("ipmi")) as made:
-        back = Put(keys.member_key(3), encode(MemberRecord(node=3, state="up", incarnation="3.a")))
-        await made.store.client("node3").commit((), [back])
+        await made.store.client("node3").commit((), [Put(keys.member_key(3), encode(now))])
         assert not await made.fence()
         assert made.agents.calls == []
 
@@ -250,3 +261,110 @@ async def test_node_that_is_stopping_its_agents_is_fenced_only_later(part_of_gra
     await world.begin()
     await world.run(round(part_of_grace * SELF_FENCE_GRACE_S / TICK_S))
     assert world.agents.plugs["7"] is is_on
+
+
+class SlowAgents(MemoryAgents):
+    """Devices that accept one session at a time, and need longer for a call than a lease lasts."""
+
+    in_session: bool = False
+    refused: int = 0
+
+    @override
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
+        if self.in_session:
+            self.refused += 1
+            return FenceAgentResult(1, "another user is logged in")
+        self.in_session = True
+        for _ in range(50):
+            await asyncio.sleep(0)
+        self.in_session = False
+        return await super().call(agent, inputs, timeout_s)
+
+
+DOWN = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
+
+
+async def owner_of_a_group(agents: MemoryAgents, *devices: FenceDevice, required_proof: ProofLevel = "fenced") -> World:
+    made = World(devices, agents=agents)
+    await made.begin()
+    await made.put(
+        (keys.SPEC_GROUP + "g", GroupSpec(id="g", name="g", required_proof=required_proof)),
+        (keys.ASSIGNMENT + "g", Assignment(group="g", owner=3, incarnation="3.a", number=1)),
+    )
+    return made
+
+
+async def declare_down_during_the_first_call(
+    agents: SlowAgents, *devices: FenceDevice, required_proof: ProofLevel = "fenced"
+) -> MemberRecord:
+    """Fence node 3, which owns a group, for less time than a retry waits. Return its member record."""
+    made = await owner_of_a_group(agents, *devices, required_proof=required_proof)
+
+    async def step(_: int) -> None:
+        if agents.in_session and made.view.authority.members[3].record.state == "up":
+            await made.put((keys.member_key(3), DOWN))
+        await made.look()
+
+    await made.run(round(0.9 * FENCE_RETRY_INTERVAL_S / TICK_S), step)
+    return made.view.authority.members[3].record
+
+
+@pytest.mark.parametrize("plugs", [["7"], ["7", "8"]], ids=["one power supply", "two power supplies"])
+async def test_fencing_that_outlasts_the_lease_goes_on_and_counts(plugs: list[str]) -> None:
+    agents = SlowAgents(plugs=dict.fromkeys(plugs, True))
+    record = await declare_down_during_the_first_call(agents, *(device(f"pdu{plug}", plug) for plug in plugs))
+    assert (record.state, record.proof) == ("down", "fenced")
+    assert ([call["plug"] for call in agents.calls], agents.refused) == (plugs, 0)
+
+
+async def test_fencing_that_fails_after_the_lease_has_expired_begins_again() -> None:
+    agents = SlowAgents(plugs={"7": True}, answers=[BAD])
+    record = await declare_down_during_the_first_call(agents, device("pdu", retries=0))
+    assert (record.proof, len(agents.calls), agents.refused) == ("fenced", 2, 0)
+
+
+async def test_no_further_call_follows_the_end_of_the_lease_if_no_group_waits() -> None:
+    agents = SlowAgents(plugs={"7": True}, answers=[BAD])
+    record = await declare_down_during_the_first_call(agents, device("pdu", retries=1), required_proof="lease")
+    assert (record.state, record.proof, agents.plugs) == ("down", "lease_over", {"7": True})
+
+
+@pytest.mark.parametrize("incarnation", ["3.a", "3.b"], ids=["stops its resources", "has restarted"])
+async def test_fencing_does_not_go_on_for_a_node_that_is_down_and_heard_again(incarnation: str) -> None:
+    made = await owner_of_a_group(MemoryAgents(plugs={"7": True}), device("pdu"))
+    await made.put((keys.member_key(3), DOWN))
+    made.heard = (PeerObservation(Peer(3, incarnation), 1, up=False, acting=False, silent=False),)
+    assert not await made.fence()
+    assert made.agents.calls == []
+
+
+async def test_node_is_fenced_again_if_it_has_survived_a_success_and_declares_itself_down() -> None:
+    made = await owner_of_a_group(MemoryAgents(plugs={"7": True}), device("pdu"))
+
+    async def step(_: int) -> None:
+        if made.history.attempts and made.view.authority.members[3].record.state == "up":
+            await made.put((keys.member_key(3), DOWN))
+        await made.look()
+
+    await made.run(100, step)
+    assert (made.view.authority.members[3].record.proof, len(made.agents.calls)) == ("fenced", 2)
+
+
+async def test_join_request_that_is_withdrawn_during_a_call_starts_no_second_call() -> None:
+    agents = SlowAgents(plugs={"7": True})
+    made, key = await owner_of_a_group(agents, device("pdu")), keys.join_request_key(3)
+    await made.put((keys.member_key(3), DOWN))
+    requests: list[Put | Delete] = [Put(key, encode(JoinRequest(node=3, incarnation="3.b"))), Delete(key)]
+
+    async def step(_: int) -> None:
+        if agents.in_session and requests:
+            request = requests.pop(0)
+            await made.store.client("node3").commit((), [request])
+            snapshot = await made.store.client("watch").read(keys=[key])
+            made.view.apply(
+                snapshot.position, [WatchEvent(key, getattr(request, "value", None), snapshot.position.revision)]
+            )
+        await made.look()
+
+    await made.run(100, step)
+    assert (made.view.authority.members[3].record.proof, requests, agents.refused) == ("fenced", [], 0)

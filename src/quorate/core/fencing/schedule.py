@@ -32,6 +32,7 @@ class FenceSchedule:
         self._since: dict[FenceTarget, float] = {}
         self._retry_at: dict[FenceTarget, float] = {}
         """For each fencing that has begun: when it may begin again. Infinite while it runs."""
+        self._running: set[FenceTarget] = set()
 
     def take_due(
         self,
@@ -46,17 +47,25 @@ class FenceSchedule:
         """Return the targets to fence now. `awaited` are the nodes that may still return from an outage (rule 16)."""
         view = self._view
         self._retry_at = {target: at for target, at in self._retry_at.items() if still_needs_fencing(view, target)}
+        # A fencing goes on when its node is declared down. Some devices would refuse a second session beside it.
+        busy = {target.node for target in self._running}
         self._since = {target: self._since.get(target, now) for target in fence_targets(view, self._node, leads=leads)}
         due = tuple(
             target
             for target, since in self._since.items()
             if now >= self._retry_at.get(target, 0.0)
             and target.node not in awaited
+            and target.node not in busy
             and now - since >= self._delay_s(target, timings, heard, leads=leads)
             and not self._is_tested(target.node, wall_s)
         )
         self._retry_at |= dict.fromkeys(due, math.inf)
+        self._running.update(due)
         return due
+
+    def record_end(self, target: FenceTarget) -> None:
+        """Note that no agent runs for the target any more, whatever the result was."""
+        self._running.discard(target)
 
     def record_failure(self, target: FenceTarget, now: float, *, was_called: bool) -> None:
         """Schedule the next attempt, unless the expiry of the target's lease makes it unnecessary.

@@ -7,9 +7,10 @@ For redundancy, both that peer and the cluster's coordinator call the fence agen
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Final
 
+from quorate.core.authority.messages import PeerObservation
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import Timings
 from quorate.core.fencing.required_proof import groups_awaiting_fencing
@@ -175,22 +176,36 @@ def still_needs_fencing(view: ClusterView, target: FenceTarget) -> bool:
     """
     node = target.node
     known = view.authority.members.get(node)
-    if known is None or not matches_fence_target(known.record, target):
+    if known is None or not _matches_fence_target(known.record, target):
         return False
-    return bool(target.suspicion) or (node not in view.authority.joins and bool(groups_awaiting_fencing(view, node)))
+    is_suspected = known.record.state == "up"
+    return is_suspected or (node not in view.authority.joins and bool(groups_awaiting_fencing(view, node)))
 
 
-def matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
-    """Return True if a node's membership record still shows the failure for which `target` was created."""
-    suspicion = record.suspicion
-    if not target.suspicion:
-        return record.state == "down" and record.incarnation == target.incarnation and record.attestation is None
-    return (
-        record.state == "up"
-        and record.incarnation == target.incarnation
-        and suspicion is not None
-        and suspicion.id == target.suspicion
-    )
+def may_call_fence_agent(
+    view: ClusterView, record: MemberRecord, target: FenceTarget, heard: Collection[PeerObservation]
+) -> bool:
+    """Return True if an agent may be called now. `record` is from a direct read of etcd, as `view` can be stale."""
+    if not _matches_fence_target(record, target):
+        return False
+    if record.state == "up":
+        return True
+    if target.suspicion and any(one.peer.node == target.node and not one.silent for one in heard):
+        return False  # it has restarted, or is stopping its resources: `FenceSchedule` decides anew
+    known = view.authority.members.get(target.node)
+    return known is not None and known.record == record and still_needs_fencing(view, target)
+
+
+def _matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
+    """Return True if a node's membership record still shows the failure for which `target` was created.
+
+    The failure lasts when the suspected node is declared down: most devices need longer for a call than a lease lasts.
+    """
+    if record.incarnation != target.incarnation:
+        return False
+    if record.state == "down":
+        return record.attestation is None
+    return record.suspicion is not None and record.suspicion.id == target.suspicion
 
 
 def fence_success_transaction(

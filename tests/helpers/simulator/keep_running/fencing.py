@@ -10,7 +10,7 @@ from quorate.core.fencing.targets import (
     FenceTarget,
     fence_success_transaction,
     level_fingerprint,
-    matches_fence_target,
+    may_call_fence_agent,
 )
 from quorate.model import keys
 from quorate.model.base import decode, encode
@@ -88,6 +88,10 @@ class SimFencingTask:
                     self._resume(self._fence(target))
 
     def _fence(self, target: FenceTarget) -> Iterator[float]:
+        yield from self._try_levels(target)
+        self._schedule.record_end(target)
+
+    def _try_levels(self, target: FenceTarget) -> Iterator[float]:
         was_called = False
         for (device,) in self._cluster.options.parts.fence_levels(self.loop.view, target.node):
             for _ in range(1 + device.retries):
@@ -105,7 +109,10 @@ class SimFencingTask:
         key = keys.member_key(target.node)
         result = yield from self._request(self._cluster.store.read, [key])
         item = result.get(key) if isinstance(result, StoreSnapshot) else None
-        return item is not None and matches_fence_target(decode(item.value, MemberRecord), target)
+        heard = report.heard if (report := self.loop.sentinel_report) is not None else ()
+        return item is not None and may_call_fence_agent(
+            self.loop.view, decode(item.value, MemberRecord), target, heard
+        )
 
     def _record_fenced(self, target: FenceTarget, attestation: PowerOffAttestation) -> Iterator[float]:
         while (decided := fence_success_transaction(self.loop.view, target, attestation))[1]:

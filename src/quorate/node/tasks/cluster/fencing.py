@@ -22,7 +22,7 @@ from quorate.core.fencing.targets import (
     fence_levels,
     fence_success_transaction,
     level_name,
-    matches_fence_target,
+    may_call_fence_agent,
     still_needs_fencing,
 )
 from quorate.core.view.reasons import node_name
@@ -87,6 +87,7 @@ class FencingTask:
         if not done:
             self._schedule.record_failure(target, self._now(), was_called=target in self._called)
         self._called.discard(target)
+        self._schedule.record_end(target)
         return done
 
     async def _try_levels(self, target: FenceTarget) -> bool:
@@ -99,7 +100,8 @@ class FencingTask:
             if not still_needs_fencing(self._view, target):
                 return False
         name = node_name(self._view, target.node)
-        is_bounded = target.suspicion and target.node not in self._view.authority.awaiting_fencing()
+        authority = self._view.authority
+        is_bounded = target.node in authority.up() and target.node not in authority.awaiting_fencing()
         rest = (
             "the cluster waits until its lease has expired" if is_bounded else "groups that require fencing must wait"
         )
@@ -131,7 +133,7 @@ class FencingTask:
         except (StoreError, CorruptData) as problem:
             log.info("fencing", detail=f"node {target.node} is not fenced, because its state is not known: {problem}")
             return False
-        return record is not None and matches_fence_target(record, target)
+        return record is not None and may_call_fence_agent(self._view, record, target, self._context.heard())
 
     async def _call(self, target: FenceTarget, device: FenceDevice, action: FenceAction) -> bool:
         self._called.add(target)
