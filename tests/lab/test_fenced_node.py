@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 TIMEOUT_S = 60.0
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def lab() -> Iterator[Lab]:
     """Three nodes with the profile `wide`, which has the longest waits."""
     with on_loopback("d-fencing", 3, "wide") as made:
