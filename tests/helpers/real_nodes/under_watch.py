@@ -206,9 +206,11 @@ def _runs_node(pids: Collection[int]) -> bool:
     """Return True if a sentinel runs or is about to. A second one would wait, and undo the next stop of the first."""
     for pid in pids:
         with contextlib.suppress(OSError):
-            if b"\0node\0run\0" in Path(f"/proc/{pid}/cmdline").read_bytes():
+            line = Path(f"/proc/{pid}/cmdline").read_bytes()  # empty during an exec, and a start has several
+            role = backends.process_role(line.decode(errors="replace").split("\0"))
+            if not line or b"\0node\0run\0" in line or role == "sentinel":
                 return True
-    return "sentinel" in backends.processes_by_role(pids)
+    return False
 
 
 @contextlib.contextmanager
