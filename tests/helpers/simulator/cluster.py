@@ -282,10 +282,14 @@ class SimCluster:
     # ---------------------------------------------------------------- the members' disks
 
     def replicate(self) -> None:
-        """Write all committed changes to the disks of the members that the etcd leader reaches."""
+        """Write all committed changes to the disks of the members that the etcd leader reaches.
+
+        A node's write needs a leader with a majority. A script's write happens at any time, and then reaches all disks.
+        """
         leader = self.media.leader
+        can_commit = leader and self.media.reaches_majority(leader, self.now)
         for n, node in self.nodes.items():
-            if not leader or (self.media.runs_own_member(n, self.now) and self.media.connected(leader, n)):
+            if not can_commit or (self.media.runs_own_member(n, self.now) and self.media.connected(leader, n)):
                 node.disk.last_entry = self.engine.revision
 
     def _elected(self, reached: list[int]) -> None:

@@ -161,7 +161,8 @@ class Media:
         """Let the etcd leader step down."""
         self._lose(now)
 
-    def _majority(self, node: int, now: float) -> bool:
+    def reaches_majority(self, node: int, now: float) -> bool:
+        """Return True if the members that `node` reaches are a majority of the voters."""
         reached = sum(self._members_at(other, now) for other in self.nodes if self.connected(node, other))
         reached += int(self._witness and self._reaches_witness(node))
         voters = len(self.voters) + int(self._quorum_at is not None or self._witness)
@@ -181,10 +182,10 @@ class Media:
 
     def settle(self, now: float) -> None:
         """Update the etcd leader after a change of nodes or connections."""
-        if self.leader and not (self._runs(self.leader, now) and self._majority(self.leader, now)):
+        if self.leader and not (self._runs(self.leader, now) and self.reaches_majority(self.leader, now)):
             self._lose(now)
         if not self.leader and now >= self._election_due:
-            able = [node for node in self.nodes if self._runs(node, now) and self._majority(node, now)]
+            able = [node for node in self.nodes if self._runs(node, now) and self.reaches_majority(node, now)]
             if able:
                 self.leader = self._chance.choice(able)
                 if not self._with_quorum_member(self.leader):
