@@ -284,7 +284,7 @@ class SimCluster:
     def replicate(self) -> None:
         """Write all committed changes to the disks of the members that the etcd leader reaches.
 
-        A node's write needs a leader with a majority. A script's write happens at any time, and then reaches all disks.
+        Test scripts can commit without a quorum, which nodes cannot. Such a write is copied to all disks.
         """
         leader = self.media.leader
         can_commit = leader and self.media.reaches_majority(leader, self.now)

@@ -264,7 +264,7 @@ async def test_node_that_is_stopping_its_agents_is_fenced_only_later(part_of_gra
 
 
 class SlowAgents(MemoryAgents):
-    """Devices that accept one session at a time, and need longer for a call than a lease lasts."""
+    """Fence devices that refuse concurrent sessions. Each call takes longer than the lease."""
 
     in_session: bool = False
     refused: int = 0

@@ -47,7 +47,7 @@ class FenceSchedule:
         """Return the targets to fence now. `awaited` are the nodes that may still return from an outage (rule 16)."""
         view = self._view
         self._retry_at = {target: at for target, at in self._retry_at.items() if still_needs_fencing(view, target)}
-        # A fencing goes on when its node is declared down. Some devices would refuse a second session beside it.
+        # Fencing continues after its target is declared down, and some fence devices refuse concurrent sessions.
         busy = {target.node for target in self._running}
         self._since = {target: self._since.get(target, now) for target in fence_targets(view, self._node, leads=leads)}
         due = tuple(
@@ -64,7 +64,7 @@ class FenceSchedule:
         return due
 
     def record_end(self, target: FenceTarget) -> None:
-        """Note that no agent runs for the target any more, whatever the result was."""
+        """Record that the attempt to fence the target has ended, whether it succeeded or failed."""
         self._running.discard(target)
 
     def record_failure(self, target: FenceTarget, now: float, *, was_called: bool) -> None:

@@ -191,7 +191,7 @@ def may_call_fence_agent(
     if record.state == "up":
         return True
     if target.suspicion and any(one.peer.node == target.node and not one.silent for one in heard):
-        return False  # it has restarted, or is stopping its resources: `FenceSchedule` decides anew
+        return False  # it has restarted, or is stopping its resources: `FenceSchedule` decides again
     known = view.authority.members.get(target.node)
     return known is not None and known.record == record and still_needs_fencing(view, target)
 
@@ -199,7 +199,7 @@ def may_call_fence_agent(
 def _matches_fence_target(record: MemberRecord, target: FenceTarget) -> bool:
     """Return True if a node's membership record still shows the failure for which `target` was created.
 
-    The failure lasts when the suspected node is declared down: most devices need longer for a call than a lease lasts.
+    The record still matches after the suspected node is declared down, because fencing can take longer than the lease.
     """
     if record.incarnation != target.incarnation:
         return False
