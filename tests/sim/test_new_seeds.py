@@ -43,6 +43,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 BATCHES: Final = 10
 
 ONCE_FAILED: Final = [
+    ("replicas", 537461039),
     ("cluster", 157505333),
     ("fenced_pair", 718895059),
     ("fenced_pair", 718893890),

@@ -44,7 +44,7 @@ class AcceptedLoss:
 
         Raises Broke if they include changes that were acknowledged after the decision.
         """
-        lost = acknowledged - {change.id for change in owner.disk.log}
+        lost = acknowledged - owner.changes_at_promotion()
         if later := lost - self._changes:
             raise Broke(f"these changes were acknowledged after the loss was accepted: {sorted(later)}")
         return lost
@@ -76,7 +76,7 @@ class AcceptableLoss:
         if answered is None:
             return set()
         is_first, self.number = not self.number, assignment.number
-        lost = acknowledged - {change.id for change in owner.disk.log}
+        lost = acknowledged - owner.changes_at_promotion()
         if is_first and (needless := lost & answered):
             raise Broke(f"these changes were lost, although a replica with them has answered: {sorted(needless)}")
         return lost

@@ -66,6 +66,14 @@ class Node:
     answered: int = 0
     """The revision of this node's last write that got a response. The node decides nothing before it has read that."""
 
+    def changes_at_promotion(self) -> set[int]:
+        """Return the changes with which this replica would become primary.
+
+        A disk that was rolled back is not promoted. The newer disk can return, and can have another history.
+        """
+        logs = [disk.log for disk in (self.disk, self.old_disk) if disk is not None]
+        return {change.id for change in max(logs, key=position_of)}
+
 
 def position_of(log: tuple[Change, ...]) -> ReplicationPosition:
     """Return the position of the newest change in a log."""
