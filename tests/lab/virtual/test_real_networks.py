@@ -117,18 +117,24 @@ def test_address_outlasts_each_cable_of_an_lacp_bond(machines: Machines, beacons
     until_aggregated()
 
 
+def _delay(machines: Machines, delay_ms: int, loss_percent: int) -> None:
+    """Delay and drop what each machine sends. The uplink of node 2 is in the namespace of its LACP switch."""
+    for machine in machines.lab.plan.node_machines:
+        if machine.number == 2:
+            machines.run(2, f"tc -n switch qdisc replace dev net-a root netem delay {delay_ms}ms loss {loss_percent}%")
+        else:
+            machines.lab.vm_backend.delay(machine, (CLUSTER_NETWORKS[0], STORAGE_NETWORKS[0]), delay_ms, loss_percent)
+
+
 def test_delay_and_loss_stop_no_group_and_no_move(machines: Machines, beacons: Beacons) -> None:
     first, second = beacons.add("first", 1), beacons.add("second", 2)
-    cables = (CLUSTER_NETWORKS[0], STORAGE_NETWORKS[0])
-    for machine in machines.lab.plan.node_machines:
-        machines.lab.vm_backend.delay(machine, cables, 40, 5)
+    _delay(machines, 40, 5)
     assert float(machines.run(1, "ping -c 1 -w 10 10.77.2.2").split("time=")[1].split()[0]) >= 80
     beacons.keeps_running(first, 4 * WIDE_TIMINGS.takeover_bound_s)
     machines.quorate("group", "move", "first", "--to", "node2", "--wait")
     beacons.until_on("first", 2)
     beacons.keeps_running(second, 0)
-    for machine in machines.lab.plan.node_machines:
-        machines.lab.vm_backend.delay(machine, cables, 0, 0)
+    _delay(machines, 0, 0)
 
 
 def _pull_all(machines: Machines, numbers: tuple[int, ...], *, up: bool) -> None:
