@@ -82,7 +82,7 @@ def long_outage(world: FencedWorld) -> None:
     for_s = chance.choices((chance.uniform(0.3, 3.0), chance.uniform(5.0, 25.0), 300.0), (10, 30, 1))[0]
     world.expect("the start", world.whole, 20.0)
     world.sleep(2.0)
-    if chance.random() < 0.5:
+    if has_setting := chance.random() < 0.5:
         world.set_keep_running(is_on=True)
     else:
         world.set_maintenance(1.0 + lease_s + chance.uniform(0.0, 1.5 * for_s))
@@ -94,7 +94,9 @@ def long_outage(world: FencedWorld) -> None:
     if chance.random() < 0.5:
         stall_s = chance.uniform(0.02, REPLACEMENT_FRACTION * lease_s)
         re_exec = partial(world.fault, "replace_programs", chance.choice(order), for_s=stall_s)
-        world.at(world.now + chance.uniform(0.0, for_s), re_exec)
+        # An expired maintenance protects no node once a majority is back. A coordinator whose daemon restarts then,
+        # while another node is still silent, can lose its lease (docs/explanation/weaknesses.md).
+        world.at(world.now + chance.uniform(0.0, for_s if has_setting else for_s - apart_s), re_exec)
     if for_s > 5.0 and chance.random() < 0.3:
         world.at(world.now + for_s / 4, partial(world.fault, "kill_service", *order))
     began = world.now
