@@ -111,7 +111,10 @@ class EtcdMembers:
 
     def pause(self, name: str) -> None:
         """Stop the member as on a machine that hangs: connections stay open, but nothing responds."""
-        self._running[name].send_signal(signal.SIGSTOP)
+        process = self._running[name]
+        process.send_signal(signal.SIGSTOP)
+        # The other threads still respond until one thread has had the CPU to take the signal.
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self, name: str) -> None:
         """End a pause."""
