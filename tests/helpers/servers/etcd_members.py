@@ -113,7 +113,7 @@ class EtcdMembers:
         """Stop the member as on a machine that hangs: connections stay open, but nothing responds."""
         process = self._running[name]
         process.send_signal(signal.SIGSTOP)
-        # The other threads still respond until one thread has had the CPU to take the signal.
+        # Signal delivery is asynchronous, so etcd can still respond until all its threads have stopped.
         os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self, name: str) -> None:

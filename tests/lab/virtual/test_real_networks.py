@@ -118,7 +118,7 @@ def test_address_outlasts_each_cable_of_an_lacp_bond(machines: Machines, beacons
 
 
 def _delay(machines: Machines, delay_ms: int, loss_percent: int) -> None:
-    """Delay and drop what each machine sends. The uplink of node 2 is in the namespace of its LACP switch."""
+    """Add egress delay and packet loss on each machine. The uplink of node 2 is in the network namespace `switch`."""
     for machine in machines.lab.plan.node_machines:
         if machine.number == 2:
             machines.run(2, f"tc -n switch qdisc replace dev net-a root netem delay {delay_ms}ms loss {loss_percent}%")

@@ -67,9 +67,9 @@ class Node:
     """The revision of this node's last write that got a response. The node decides nothing before it has read that."""
 
     def changes_at_promotion(self) -> set[int]:
-        """Return the changes with which this replica would become primary.
+        """Return the IDs of the changes that this replica would have if it were promoted.
 
-        A disk that was rolled back is not promoted. The newer disk can return, and can have another history.
+        A replica is never promoted with a rolled-back disk, so use the disk with the higher log position.
         """
         logs = [disk.log for disk in (self.disk, self.old_disk) if disk is not None]
         return {change.id for change in max(logs, key=position_of)}
