@@ -72,7 +72,11 @@ class PairWorld:
         self.timeline.at(self.timeline.now + delay_s, call)
 
     def _send(self, request: Callable[[], object]) -> None:
-        self._after(self.chance.uniform(0.0, 30.0) if self.chance.random() < self.late_requests else 0.0, request)
+        delay_s = self.chance.uniform(0.0, 30.0) if self.chance.random() < self.late_requests else 0.0
+        if delay_s:
+            # The fault lasts until the request arrives: a late status can name an old ticket, and the nodes pair anew.
+            self.timeline.disturb(delay_s)
+        self._after(delay_s, request)
 
     # ---------------------------------------------------------------- devices
 
