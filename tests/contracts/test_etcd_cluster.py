@@ -199,7 +199,9 @@ async def test_full_store_raises_an_alarm_and_accepts_writes_after_a_cleanup(tmp
             position = (await store.read(keys=["/k"])).position  # reads still work, even those that use the log
             await store.commit([], [Delete("/k")])  # deletions still work, too
             await store.compact(position.revision)
-            await etcd_client.defragment(url)
+            # etcd compacts in the background, so a defragmentation can come too early to free the space.
+            while (await etcd_client.status(url)).dbSize > 1024**2:
+                await etcd_client.defragment(url)
             await etcd_client.disarm_alarm(alarms[0].memberID, "NOSPACE")
             await store.commit([], [Put("/k", b"again")])
 
