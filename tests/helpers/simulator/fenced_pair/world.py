@@ -74,7 +74,7 @@ class PairWorld:
     def _send(self, request: Callable[[], object]) -> None:
         delay_s = self.chance.uniform(0.0, 30.0) if self.chance.random() < self.late_requests else 0.0
         if delay_s:
-            # The fault lasts until the request arrives: a late status can name an old ticket, and the nodes pair anew.
+            # The fault lasts until the request arrives. A delayed write can restore an old ticket ID in the status.
             self.timeline.disturb(delay_s)
         self._after(delay_s, request)
 
