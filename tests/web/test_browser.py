@@ -234,6 +234,7 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
         path = f"/{kind}/{quote(name, safe='')}"
         await window.open(path)
         link = page.locator(f"a[href='{path}/{verb}']").first
+        assert await link.count(), f"{path} does not offer {verb}: {await page.inner_text('body')}"
         if not await link.is_visible():
             await use(page, page.locator("details.menu", has=link).locator("summary").first, by_keyboard=by_keyboard)
         await use(page, link, by_keyboard=by_keyboard)
