@@ -118,8 +118,10 @@ def test_nginx_and_postgresql_are_highly_available_with_one_command_each(lab: La
         "node2",
     )
     print(quorate_output(lab, 2, "drill", "kill", "node2", "--wait"))  # the command outlives the node that it asks
-    log = quorate_output(lab, 4, "logs", "web/server")
-    assert len({line.split()[2] for line in log.splitlines() if "Started nginx" in line}) == 2, log
+    log = quorate(lab, 4, "logs", "web/server")
+    assert log.returncode == 0, log.stderr
+    started_on = {line.split()[2] for line in log.stdout.splitlines() if "Started nginx" in line}
+    assert len(started_on) == 2, log.stderr + log.stdout
     assert "ready to accept" in quorate_output(lab, 4, "logs", "db/server", "-n", "500")
 
 

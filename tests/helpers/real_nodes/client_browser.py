@@ -9,7 +9,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from playwright.sync_api import Page, ViewportSize, expect, sync_playwright
+from playwright.sync_api import Error, Page, ViewportSize, expect, sync_playwright
 from real_nodes.made_labs import quorate_output
 
 from quorate.lab.cluster import Lab
@@ -39,4 +39,8 @@ def console_of(lab: Lab) -> Iterator[Page]:
         page.goto(f"/sign-in?code={link['code']}")
         page.get_by_role("button", name="Sign in").click()
         expect(page.locator(".fresh")).to_contain_text("Live")
-        yield page
+        try:
+            yield page
+        finally:
+            with contextlib.suppress(Error):  # a timeout says what was missing, but not what the page showed
+                print(f"The browser ended at {page.url}:", page.inner_text("body", timeout=5000), sep="\n")
