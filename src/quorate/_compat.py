@@ -3,6 +3,7 @@
 Lint refuses the names of `os` and `signal` everywhere else.
 """
 
+import errno
 import os
 import signal
 from collections.abc import Callable
@@ -25,13 +26,27 @@ def _call(function: str, *arguments: int | bytes) -> int:
     return result
 
 
-pidfd_open: Callable[[int], int] = vars(os).get("pidfd_open", lambda pid: _call("syscall", _PIDFD_OPEN, pid, 0))
+_pidfd_open: Callable[[int], int] = vars(os).get("pidfd_open", lambda pid: _call("syscall", _PIDFD_OPEN, pid, 0))
 pidfd_send_signal: Callable[[int, int], object] = vars(signal).get(
     "pidfd_send_signal", lambda descriptor, number: _call("syscall", _PIDFD_SEND_SIGNAL, descriptor, number, 0, 0)
 )
 memfd_create: Callable[[str], int] = vars(os).get(
     "memfd_create", lambda name: _call("memfd_create", os.fsencode(name), _MFD_CLOEXEC)
 )
+
+
+def pidfd_open(pid: int) -> int:
+    """Return a pidfd for a process. Raise ProcessLookupError if no process has this PID. May raise OSError.
+
+    The kernel's error is not always ESRCH. It is EINVAL or ENOENT, depending on the kernel's version, if a thread has
+    reused the PID, or if the process is just being reaped.
+    """
+    try:
+        return _pidfd_open(pid)
+    except OSError as problem:
+        if problem.errno in {errno.EINVAL, errno.ENOENT}:
+            raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH)) from problem
+        raise
 
 
 def collapse_range(descriptor: int, offset: int, length: int) -> None:

@@ -24,6 +24,17 @@ try:
 except ProcessLookupError:
     print("gone")
 """
+PID_OF_A_THREAD = """
+import threading
+from quorate import _compat
+done = threading.Event()
+thread = threading.Thread(target=done.wait, daemon=True)
+thread.start()
+try:
+    _compat.pidfd_open(thread.native_id)
+except OSError as problem:
+    print(type(problem).__name__)
+"""
 IMPORTS = """
 import asyncio, builtins, http.client, json, logging, socket, ssl, subprocess, threading, time
 watched = (asyncio, builtins, http.client, json, logging, os, signal, socket, ssl, subprocess, threading, time)
@@ -41,6 +52,12 @@ def output_of(program: str) -> str:
 
 def test_own_calls_work_as_those_of_python_do() -> None:
     assert output_of(CALLS).split() == ["9", "2", "gone"]
+
+
+@pytest.mark.parametrize("preparation", ["", WITHOUT_THE_CALLS], ids=["call of Python", "own call"])
+def test_pid_that_a_thread_has_reused_counts_as_an_ended_process(preparation: str) -> None:
+    printed = subprocess.check_output((sys.executable, "-c", preparation + PID_OF_A_THREAD), text=True)
+    assert printed == "ProcessLookupError\n"
 
 
 @pytest.mark.slow

@@ -8,7 +8,6 @@ against PID reuse.
 from __future__ import annotations
 
 import contextlib
-import errno
 import fcntl
 import json
 import os
@@ -197,8 +196,6 @@ def sort_for_termination(held: Iterable[Handle]) -> list[Handle]:
 CGROUP_REMOVAL_POLL_INTERVAL_S: Final = 0.005
 UNIT_STOP_POLL_INTERVAL_S: Final = 0.1
 AGENT_STOP_POLL_INTERVAL_S: Final = 0.05
-NO_SUCH_PROCESS_ERRNOS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
-"""The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
 def terminate_handle(handle: Handle) -> int:
@@ -249,10 +246,8 @@ def _terminate_unit(handle: UnitHandle) -> int:
 def _kill_process(handle: ProcessHandle) -> int:
     try:
         descriptor = _compat.pidfd_open(handle.pid)
-    except OSError as problem:
-        if problem.errno in NO_SUCH_PROCESS_ERRNOS:
-            return -1
-        raise
+    except ProcessLookupError:
+        return -1
     try:
         poll = select.poll()
         poll.register(descriptor, select.POLLIN)
