@@ -57,7 +57,7 @@ QUERIES: Final = {
     "incident list": "node2 failed: power",
     "incident show 7": "node2 failed: power",
     "logs --runs job": "(none)",
-    "logs site": "has not logged anything",
+    "logs site": "has no log lines",
     "network list": "3 of 3 up",
     "network list --interfaces": "127.0.2.3",
     "network list --interfaces 'node1 - eth1'": "127.0.2.1",

@@ -61,7 +61,7 @@ def test_explain_and_logs_need_only_a_name(line: CommandLine) -> None:
     )
     assert "argument_missing" in line.run("explain", status=2)
     assert "'nod' is not one of" in line.run("explain", "nod", "node1", status=2)
-    assert line.run("logs", "web") == "web has not logged anything\n"
+    assert line.run("logs", "web") == "web has no log lines on the nodes that responded\n"
 
 
 def test_events_prints_the_recent_events_and_exits(line: CommandLine) -> None:

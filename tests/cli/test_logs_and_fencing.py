@@ -33,7 +33,7 @@ def write_log(line: CommandLine, name: str, *lines: tuple[str, int, str, str]) -
 
 
 def test_log_has_the_last_lines_of_one_resource_and_names_missing_nodes(line: CommandLine, server: str) -> None:
-    assert line.run("logs", "server") == "server has not logged anything\n"
+    assert line.run("logs", "server") == "server has no log lines on the nodes that responded\n"
     write_log(line, "service.log.1", (server, 1, "info", "too old"), (server, 2, "info", "listening"))
     write_log(line, "service.log", (server, 3, "warning", "no \x1b[31mspace"), ("other", 4, "info", "not of it"))
     first, second = line.run("logs", "server", "-n", "2").splitlines()

@@ -220,7 +220,7 @@ async def test_database_shows_its_replicas_and_its_log(tmp_path: Path) -> None:
             await ann.pilot.press("enter")
             await ann.sees("REPLICA ON", "● primary", "● in sync", "▲ incomplete")
             await ann.pilot.press("l")
-            await ann.sees("Log of server", "01:00:00 node1 server: ready \\x1b")
+            await ann.sees("Log of server", "No response from node2 and node3.", "01:00:00 node1 server: ready \\x1b")
 
 
 async def test_refused_act_shows_the_reason_and_what_helps(line: CommandLine) -> None:

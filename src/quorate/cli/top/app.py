@@ -23,7 +23,7 @@ from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value
 from quorate.model.problems import Refused
-from quorate.model.text.formatting import pluralize, printable_text
+from quorate.model.text.formatting import join_names, pluralize, printable_text
 from quorate.output.actions import ACTIONS, ObjectKind
 from quorate.output.changes import recent_activity
 from quorate.output.cluster_summary import (
@@ -309,10 +309,11 @@ class TopApp(App[None]):
             self.run_worker(self._show_log(found.name, resources), exclusive=True, group="explain")
 
     async def _show_log(self, name: str, resources: Iterable[ResourceView]) -> None:
-        lines = list[tuple[int, str]]()
+        lines, unreachable = list[tuple[int, str]](), set[str]()
         try:
             for one in resources:
                 log = await self._cluster.call(api.READ_RESOURCE_LOG(one.full_name, limit=LOG_LINES))
+                unreachable.update(log.unreachable)
                 lines += (
                     (
                         line.at_us,
@@ -321,6 +322,8 @@ class TopApp(App[None]):
                     for line in log.lines
                 )
             text = "\n".join(printable_text(line) for _, line in sorted(lines, key=itemgetter(0))[-LOG_LINES:][::-1])
+            if unreachable:
+                text = f"No response from {join_names(sorted(unreachable))}.\n{text}"
         except (CallFailed, Refused) as failure:
             text = "\n".join(format_dialog_problem(one).plain for one in failure.problems)
         await self.push_screen(TextDialog(f"Log of {name}, the newest line first (UTC)", text or "There are no lines."))

@@ -56,7 +56,8 @@ def logs(session: Session, name: str, follow: bool, limit: int, runs: bool) -> N
     if found.unreachable:
         print_problem(warning("log_incomplete", nodes=", ".join(found.unreachable)))
     if not (found.lines or follow):
-        echo(f"{name} has not logged anything")
+        finding = "has no log lines on the nodes that responded" if found.unreachable else "has not logged anything"
+        echo(f"{name} {finding}")
     while True:
         for line in found.lines:
             if session.as_json:
