@@ -15,8 +15,10 @@ from in_memory.command_line import CommandLine
 
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
+from quorate.model.resources.node_check import PREFLIGHT_TIMEOUT_S, PreflightRequest
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.output.service_templates import SERVICE_TEMPLATES, ServiceTemplate, equivalent_command
+from quorate.schema import api
 
 ANSWERS = {
     "name": "web",
@@ -309,3 +311,16 @@ def test_person_at_a_terminal_is_asked_for_the_lease(line: CommandLine, typed: s
     assert "1) lease_ms=12000 (recommended" in shown
     assert ("lease_not_chosen" in shown) == (not lease_ms)
     assert line.world.view.cluster_spec.lease_ms == lease_ms
+
+
+def test_client_waits_for_all_checks_of_a_node_that_hangs(line: CommandLine) -> None:
+    timed_out = list[PreflightRequest]()
+
+    async def time_out(request: PreflightRequest) -> None:
+        timed_out.append(request)
+
+    line.world.check_node = time_out  # type: ignore[method-assign]
+    disk = ("--disk", "/dev/disk/by-id/one", "--mount-point", "/srv/data")
+    line.run("add", "db", "--postgresql", *disk, "--dry-run")
+    assert len(timed_out) > 2
+    assert len(timed_out) * PREFLIGHT_TIMEOUT_S < api.APPLY_BATCH.timeout_s

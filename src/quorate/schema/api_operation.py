@@ -17,6 +17,11 @@ Method = Literal["GET", "POST", "PUT", "PATCH", "DELETE"]
 RESPONSE_TIMEOUT_S: Final = 20.0
 """How long a client waits for a response, in seconds. If it has the cluster wait for a change, that time is added."""
 
+CHECKED_CHANGE_TIMEOUT_S: Final = 120.0
+"""The response timeout, in seconds, of a change that agents and nodes check first. The option `ignore_agent` marks it.
+
+The checks run one after the other, and a node that hangs delays each by `PREFLIGHT_TIMEOUT_S`."""
+
 SUDO_USER_HEADER: Final = "x-quorate-sudo-user"
 """The URL-quoted name of the person behind `sudo`. It counts only for root on the node's Unix socket."""
 
@@ -157,7 +162,8 @@ def change(
     """Declare an operation that changes the cluster. It has a dry run, and a client can wait for its effect."""
     # A forwarded request cannot be retried, because its effect is not only in the cluster database.
     common = ("reason", "wait_s", "preview", "if_preview") if runs_on_named_node else WRITE_QUERY_PARAMETERS
-    return ApiOperation(method, path, role, body_type, ChangeResponse, (*common, *query), runs_on_named_node)
+    timeout_s = CHECKED_CHANGE_TIMEOUT_S if "ignore_agent" in query else RESPONSE_TIMEOUT_S
+    return ApiOperation(method, path, role, body_type, ChangeResponse, (*common, *query), runs_on_named_node, timeout_s)
 
 
 def post(
