@@ -302,3 +302,7 @@ def test_maintenance_of_a_resource_is_for_one_instance(proxy: CommandLine) -> No
     for words in (("proxy@node1/server",), ("proxy@node2/server",), ("proxy@node1/server", "--off")):
         proxy.run("resource", "maintenance", *words, "--reason", "work")
     assert [len(view.intent(f"{group}@{node}").resource_maintenance) for node in (1, 2, 3)] == [0, 1, 0]
+
+
+def test_log_of_an_instance_is_empty_if_its_node_has_no_lines(proxy: CommandLine) -> None:
+    assert proxy.run("logs", "proxy@node1/server") == "proxy@node1/server has not logged anything\n"
