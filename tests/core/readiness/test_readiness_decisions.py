@@ -7,10 +7,12 @@ import itertools
 import pytest
 from in_memory.small_views import Cluster
 
+from quorate.core.explain.group import explain_group
 from quorate.core.placement.readiness import node_readiness
 from quorate.core.readiness.drift import describe_difference, group_drift
 from quorate.core.readiness.plan import absent_paths_and_addresses, is_in_transit, plan_checks
 from quorate.core.readiness.schedule import CheckInputs, ReadinessSchedule
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
@@ -119,6 +121,9 @@ def test_failback_waits_a_limited_time_for_the_first_result_and_avoids_an_unread
         return [one.assignment.cause for one in decided.decisions] + [one.code for one in decided.waits]
 
     assert (outcome(1029.0), outcome(1030.0)) == (["readiness_awaited"], ["failback"])
+    explained = explain_group(cluster.view, "g", DecisionTime(1001.0))  # only the coordinator knows uptimes
+    assert (explained.due_now, len(explained.waits_for)) == ((), 1)
+    assert "is checking" in explained.waits_for[0]
     report(cluster, 1, r=FAILS)
     assert outcome(2000.0) == ["failback_barred", "not_ready"]
     cluster.dirty.take(())

@@ -10,28 +10,35 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-from in_memory.commands_run import make_group, make_resource
+from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
+from quorate.control.groups.resource_definition import change_resource
 from quorate.core.placement.readiness import current_result
 from quorate.node.tasks.monitoring.readiness import ReadinessTask
+from quorate.schema.resources import ResourceChange
 
 pytestmark = pytest.mark.slow
 PROGRAM = {"command_line": "/bin/sleep 9", "user": pwd.getpwuid(os.geteuid()).pw_name}
 
 
 @contextlib.asynccontextmanager
-async def checking(root: Path, **common: str) -> AsyncIterator[tuple[NodeInMemory, ReadinessTask, str]]:
-    async with faces_world(root) as world, asyncio.TaskGroup() as tasks:
+async def joined(root: Path, **common: str) -> AsyncIterator[tuple[NodeInMemory, ReadinessTask, str]]:
+    async with faces_world(root) as world:
         await make_group(world)
         made = await make_resource(world, "r", type="generic_application", properties=PROGRAM, common=common)
         await world.assign("web", 2)
         context = GivenContext(world.view, world.store)
         context.membership.incarnation = "1.a"
-        task = ReadinessTask(context, world.secret_keys)
+        yield world, ReadinessTask(context, world.secret_keys), made.id
+
+
+@contextlib.asynccontextmanager
+async def checking(root: Path, **common: str) -> AsyncIterator[tuple[NodeInMemory, ReadinessTask, str]]:
+    async with joined(root, **common) as (world, task, resource), asyncio.TaskGroup() as tasks:
         running = tasks.create_task(task.run())
-        yield world, task, made.id
+        yield world, task, resource
         running.cancel()
 
 
@@ -67,4 +74,20 @@ async def test_running_test_is_killed_when_its_group_is_sent_to_the_node_and_rep
         await until(lambda: not command.exists() or not command.read_bytes())
         await world.report_desired_states("web")
         await until(lambda: world.view.readiness[1].record.requested_s == ticket)
+        assert current_result(world.view, resource, 1) is not None
+
+
+async def test_first_check_after_a_join_is_repeated_at_once_if_its_result_is_outdated(tmp_path: Path) -> None:
+    """A failback waits for this result. It came 20 s late if the owner first reported its ports during the check."""
+    flag = tmp_path / "running"
+    waits_once = f"/bin/sh -c 'mkdir {tmp_path}/once || exit 0; touch {flag}; while test -e {flag}; do sleep 0.1; done'"
+    async with joined(tmp_path, config_test=waits_once) as (world, task, resource):
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(task.run_round())
+            await until(flag.exists)
+            change = ResourceChange(properties={"command_line": "/bin/sleep 8"})
+            await run(world, lambda view, context: change_resource(view, "r", change, context))
+            flag.unlink()
+        assert current_result(world.view, resource, 1) is None
+        await task.run_round()
         assert current_result(world.view, resource, 1) is not None

@@ -122,8 +122,9 @@ def _wait_for_readiness(
     view: ClusterView, group: GroupSpec, node: int, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Keep a working group from a node that has just returned, perhaps from an upgrade that has broken the service."""
-    since_s, now_s = decision_time.up_since_s.get(node), decision_time.wall_s
-    if since_s is None or not since_s <= now_s < since_s + READINESS_WAIT_S or not awaits_results(view, group.id, node):
+    now_s = decision_time.wall_s
+    since_s = decision_time.up_since_s.get(node, now_s)  # an explanation knows no uptimes, and must name this wait
+    if not since_s <= now_s < since_s + READINESS_WAIT_S or not awaits_results(view, group.id, node):
         return None
     return DecisionResult(waits=(Reason(code="readiness_awaited", node=node),), next_check_s=now_s + 1)
 

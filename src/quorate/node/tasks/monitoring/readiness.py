@@ -61,6 +61,8 @@ class ReadinessTask:
         self._requested_s = self._served_s = self._patient_until_s = 0.0
         self._has_request = asyncio.Event()
         self._changes_wait_until_s = 0.0
+        self._may_skip_pause = False
+        """True once after each join, because failbacks wait for the first results."""
 
     def request(self, groups: Collection[str]) -> float:
         """Check these groups now. Return the value of `ReadinessStatus.requested_s` that will announce the results."""
@@ -84,7 +86,7 @@ class ReadinessTask:
             next_s = loop.time() + CHECK_INTERVAL_S
             if self._context.is_up():  # the admission of this node wakes this task again
                 try:
-                    next_s = min(next_s, await self._check_what_is_due())
+                    next_s = min(next_s, await self.run_round())
                 except (StoreError, DecryptionError) as problem:
                     log.warning("readiness", detail=f"the report about readiness waits: {problem}")
                     next_s = loop.time() + MIN_PAUSE_S
@@ -104,14 +106,14 @@ class ReadinessTask:
         view = self._context.view.copy_with_writes(())
         return await in_thread(plan_checks, view, self._context.node, key, view.stored_groups)
 
-    async def _check_what_is_due(self) -> float:
+    async def run_round(self) -> float:
         """Run one round of checks. Return the time of the event loop at which the next one is due."""
         context, loop = self._context, asyncio.get_running_loop()
         view, node, incarnation = context.view, context.node, context.membership.incarnation
         if self._schedule.incarnation != incarnation:
             known = view.readiness.get(node)
             self._schedule = ReadinessSchedule(incarnation, known.record if known is not None else None)
-            self._changes_wait_until_s = 0.0
+            self._changes_wait_until_s, self._may_skip_pause = 0.0, True
         schedule, (key, digest_key) = self._schedule, await in_thread(self._secret_keys.digest_key)
         groups, requested_s, self._requested = self._requested, self._requested_s, set()
         planned = await self._plan(key)
@@ -125,6 +127,8 @@ class ReadinessTask:
                     now_s, wall_s = loop.time(), context.wall_time_s()
                     schedule.record(planned[own], result, now_s, wall_s, is_requested=own in requested)
                     unserved.discard(own)
+                elif self._may_skip_pause:
+                    self._changes_wait_until_s, self._may_skip_pause = 0.0, False
         # A check that had to give way has no new result, so the request must not be announced as served.
         is_postponed = bool(unserved) and loop.time() < self._patient_until_s
         if is_postponed:
