@@ -6,10 +6,12 @@ that vote and the group on its preferred node. It fails if two nodes ever run th
 
 from __future__ import annotations
 
+import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from in_soak import variant
+from real_nodes.made_labs import quorate
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import failover_phases
@@ -97,17 +99,26 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
         assert cluster.owners_since(began_s).count("node3") == 1, "it never ended there"
 
 
+def validate(cluster: Cluster) -> list[float]:
+    """Validate the cluster, and return each node's fsync time in ms. Name the errors: a log cuts the report short."""
+    done = quorate(cluster.lab, cluster.lab.machine(PREFERRED_NODE).number, "validate", "--json")
+    report = json.loads(done.stdout)
+    problems = [problem for check in report["checks"] for problem in check["problems"]]
+    errors = [f"{problem['code']}: {problem['message']}" for problem in problems if problem["severity"] == "error"]
+    assert not errors, "\n".join(errors)
+    assert done.returncode == 0, done.stderr
+    return [machine["facts"]["sync_ms"] for machine in report["machines"]]
+
+
 @pytest.mark.conformance("VA-03")
 def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = boot_time_s()
-        report = cluster.read_json(PREFERRED_NODE, "validate")
+        sync_ms = validate(cluster)
         cluster.until_cluster_had_its_chance(*NODES)
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
-    machines = report["machines"]
-    assert isinstance(machines, list)
-    assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
+    assert min(sync_ms) > 0
 
 
 @pytest.mark.soak
@@ -118,13 +129,11 @@ def test_validation_waits_for_an_etcd_member_that_responds_late(cluster: Cluster
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         began_s = cluster.lab.freeze(PREFERRED_NODE, "etcd")
         try:
-            report = pool.submit(cluster.read_json, PREFERRED_NODE, "validate")
+            sync_ms = pool.submit(validate, cluster)
             until("the member has missed a question", has_asked)
         finally:
             cluster.lab.unfreeze(PREFERRED_NODE)
-        machines = report.result()["machines"]
-    assert isinstance(machines, list)
-    assert all(machine["facts"]["sync_ms"] > 0 for machine in machines)
+        assert min(sync_ms.result()) > 0
 
 
 @pytest.mark.shows("promise 3")
