@@ -100,8 +100,9 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
 
 
 def validate(cluster: Cluster) -> list[float]:
-    """Validate the cluster, and return each node's fsync time in ms. Name the errors: a log cuts the report short."""
+    """Validate the cluster, and return each node's fsync time in ms. On failure, print only the errors."""
     done = quorate(cluster.lab, cluster.lab.machine(PREFERRED_NODE).number, "validate", "--json")
+    assert done.stdout, done.stderr
     report = json.loads(done.stdout)
     problems = [problem for check in report["checks"] for problem in check["problems"]]
     errors = [f"{problem['code']}: {problem['message']}" for problem in problems if problem["severity"] == "error"]

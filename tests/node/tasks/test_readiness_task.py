@@ -78,7 +78,7 @@ async def test_running_test_is_killed_when_its_group_is_sent_to_the_node_and_rep
 
 
 async def test_first_check_after_a_join_is_repeated_at_once_if_its_result_is_outdated(tmp_path: Path) -> None:
-    """A failback waits for this result. It came 20 s late if the owner first reported its ports during the check."""
+    """A failback waits for this result. If the inputs changed during the check, the retry used to wait 20 s."""
     flag = tmp_path / "running"
     waits_once = f"/bin/sh -c 'mkdir {tmp_path}/once || exit 0; touch {flag}; while test -e {flag}; do sleep 0.1; done'"
     async with joined(tmp_path, config_test=waits_once) as (world, task, resource):
