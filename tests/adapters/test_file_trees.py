@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
+import struct
 import subprocess
 import sys
 import zlib
@@ -52,6 +53,47 @@ def test_restored_directory_has_its_previous_content_modes_and_links_and_nothing
     elsewhere = tmp_path / "not/there/yet"
     write_tree(elsewhere, tree)
     assert read_tree(elsewhere, MIB) == tree
+
+
+def acl_for(uid: int) -> bytes:
+    """Return a POSIX ACL that gives this user all permissions, in the kernel's format."""
+    owner, user, group, mask, others = (1, 7, 0), (2, 7, uid), (4, 5, 0), (16, 7, 0), (32, 0, 0)
+    return struct.pack("<I", 2) + b"".join(struct.pack("<HHI", *entry) for entry in (owner, user, group, mask, others))
+
+
+def test_extended_attributes_and_acls_are_restored(tmp_path: Path) -> None:
+    active, standby = tmp_path / "active", tmp_path / "standby"
+    make(active)
+    os.setxattr(active / "a.conf", "user.origin", b"\xff\0")
+    os.setxattr(active / "sub", "system.posix_acl_access", acl_for(os.geteuid()))
+    write_tree(standby, unpack_tree(pack_tree(read_tree(active, MIB)), "it"))
+    assert os.getxattr(standby / "a.conf", "user.origin") == b"\xff\0"
+    assert os.getxattr(standby / "sub", "system.posix_acl_access") == os.getxattr(
+        active / "sub", "system.posix_acl_access"
+    )
+
+
+@pytest.mark.parametrize("name", ["system.posix_acl_access", "system.posix_acl_default", "user.origin"])
+def test_acl_or_attribute_that_was_removed_from_a_directory_is_removed_on_the_next_node(
+    tmp_path: Path, name: str
+) -> None:
+    active, standby = tmp_path / "active", tmp_path / "standby"
+    make(active)
+    os.setxattr(active, name, acl_for(os.geteuid()))
+    write_tree(standby, read_tree(active, MIB))
+    os.removexattr(active, name)
+    write_tree(standby, read_tree(active, MIB))
+    assert read_tree(standby, MIB) == read_tree(active, MIB)
+
+
+def test_restored_file_does_not_inherit_the_default_acl_of_its_directory(tmp_path: Path) -> None:
+    root = tmp_path / "tree"
+    make(root)
+    os.setxattr(root, "system.posix_acl_default", acl_for(os.geteuid()))
+    tree = read_tree(root, MIB)
+    write_tree(root, tree)
+    assert "system.posix_acl_access" not in os.listxattr(root / "a.conf")
+    assert read_tree(root, MIB) == tree
 
 
 def test_single_file_is_restored_and_a_missing_file_is_deleted_again(tmp_path: Path) -> None:

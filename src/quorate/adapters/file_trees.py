@@ -27,6 +27,8 @@ ENTRY_OVERHEAD_BYTES: Final = 512
 MAX_XATTR_BYTES: Final = 64 << 10
 """Maximum size of one file's extended attributes. Most file systems allow 4 KiB."""
 
+_REMOVABLE_XATTRS: Final = ("user.", "system.posix_acl_")
+"""Prefixes of the attributes that a restore removes. Others, such as an SELinux label, belong to the node."""
 _NEW: Final = "new"
 _DIRECTORY: Final = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
@@ -301,6 +303,10 @@ def _private_directory(directory: int) -> Iterator[int]:
 def _set_attributes(descriptor: int, entry: FileEntry) -> None:
     with contextlib.suppress(PermissionError):
         os.fchown(descriptor, entry.user, entry.group)
+    with contextlib.suppress(OSError):  # the file system may have no extended attributes
+        for name in os.listxattr(descriptor):  # an old directory keeps its ACL, and a new file inherits one
+            if name.startswith(_REMOVABLE_XATTRS) and name not in entry.attributes:
+                os.removexattr(descriptor, name)
     for name, value in entry.attributes.items():
         with contextlib.suppress(OSError):  # the file system may have no extended attributes
             os.setxattr(descriptor, name, value)
