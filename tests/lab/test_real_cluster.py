@@ -6,7 +6,6 @@ that vote and the group on its preferred node. It fails if two nodes ever run th
 
 from __future__ import annotations
 
-import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -16,8 +15,11 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.lab import failover_phases
 from quorate.lab.scenario import GROUP_NAME, group_processes
+from quorate.model.base import decode
+from quorate.model.problems import Severity
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
+from quorate.schema.validation import ValidationReport
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 NODES = ("node1", "node2", "node3")
@@ -100,15 +102,15 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
 
 
 def validate(cluster: Cluster) -> list[float]:
-    """Validate the cluster, and return each node's fsync time in ms. On failure, print only the errors."""
+    """Validate the cluster, and return each node's fsync time in ms, or -1. On failure, print only the errors."""
     done = quorate(cluster.lab, cluster.lab.machine(PREFERRED_NODE).number, "validate", "--json")
     assert done.stdout, done.stderr
-    report = json.loads(done.stdout)
-    problems = [problem for check in report["checks"] for problem in check["problems"]]
-    errors = [f"{problem['code']}: {problem['message']}" for problem in problems if problem["severity"] == "error"]
+    report = decode(done.stdout.encode(), ValidationReport, "report")
+    problems = [problem for check in report.checks for problem in check.problems]
+    errors = [f"{problem.code}: {problem.what}" for problem in problems if problem.severity is Severity.ERROR]
     assert not errors, "\n".join(errors)
     assert done.returncode == 0, done.stderr
-    return [machine["facts"]["sync_ms"] for machine in report["machines"]]
+    return [machine.facts.sync_ms if machine.facts else -1 for machine in report.machines]
 
 
 @pytest.mark.conformance("VA-03")
