@@ -244,12 +244,13 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
                 await field.fill(text)
         button = dialog.locator("button[value=it]")
         await expect(button).to_be_enabled()
+        title = await dialog.locator("#change-title").inner_text()
         next_path = await dialog.get_attribute("data-ends") or path  # after a deletion, the page redirects itself
         await use(page, button, by_keyboard=by_keyboard)
         await expect(dialog, f"{verb} {name}").to_have_count(0)
         await expect(page).to_have_url(next_path)
         # The name alone is not enough: a late refresh can show the previous result again.
-        await expect(page.locator(".result")).to_contain_text(ACTIONS[kind, verb].title.format(name))
+        await expect(page.locator(".result")).to_contain_text(title)
     assert window.world.stopped == (acts[-1] == ACTS[-1])
     assert not window.messages
 
