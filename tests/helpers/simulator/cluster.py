@@ -233,7 +233,8 @@ class SimCluster:
     def _killed(self, node: SimNode, group: str) -> None:
         """Check that a short outage of all networks kills no group that allows a suspension (promise 3)."""
         allows = self.options.can_suspend and self.options.required_proof == "lease"
-        if allows and self.troubles.must_go_on(self.suspend_timeout_s(group)):
+        coordinator = known.record.node if (known := self.records().authority.coordinator) else 0
+        if allows and self.troubles.must_go_on(self.suspend_timeout_s(group), coordinator):
             self.checker.needless.append(f"node {node.number} killed group {group} at {self.now:.3f} s after a silence")
 
     def stopped(self, node: SimNode, group: str) -> None:

@@ -33,6 +33,7 @@ class Troubles:
         self._interrupted_until = dict.fromkeys(self._affected_until, 0.0)
         self._cut_until = dict.fromkeys(self._affected_until, 0.0)
         self._silence_s: float | None = None
+        self._restarted: set[int] = set()
         self._failed: dict[tuple[str, int], float] = {}
 
     # ---------------------------------------------------------------- faults
@@ -54,7 +55,11 @@ class Troubles:
 
     def silence(self, for_s: float | None) -> None:
         """Record that an outage of all networks is the only fault now. None means that another fault has come."""
-        self._silence_s = for_s
+        self._silence_s, self._restarted = for_s, set()
+
+    def restarted(self, node: int) -> None:
+        """Record that the node gets a new sentinel, which does not know of the current outage."""
+        self._restarted.add(node)
 
     def failed(self, group: str, node: int) -> None:
         """Record that a resource of the group ended on `node` although nobody asked for its end."""
@@ -66,8 +71,13 @@ class Troubles:
         """Return True if a fault affects the node, or affected it a short time ago."""
         return self._timeline.now < self._affected_until[node]
 
-    def must_go_on(self, suspend_timeout_s: float) -> bool:
-        """Return True if the only fault is an outage of all networks, which a group with this limit must survive."""
+    def must_go_on(self, suspend_timeout_s: float, coordinator: int) -> bool:
+        """Return True if the only fault is an outage of all networks, which a group with this limit must survive.
+
+        A `coordinator` that has restarted since the outage began does not wait for late links (design §4, rule 16).
+        """
+        if coordinator in self._restarted:
+            return False
         return self._silence_s is not None and self._silence_s + self._timings.takeover_bound_s < suspend_timeout_s
 
     def had_failed(self, group: str, node: int) -> bool:

@@ -172,6 +172,8 @@ class SimSentinel:
         self._checker.acts_no_more(machine.number)
         pause = RESTART_S if end_confirmed else RESTART_S + LEFTOVERS_TIMEOUT_S
         self._media.stop_member(machine.number, self._timeline.now + pause + self._options.service_start_s)
+        self._timeline.trace(machine.number, "loses its sentinel")
+        self._troubles.restarted(machine.number)
         self._troubles.interrupt(machine.number, pause)
         self._timeline.disturb(pause)
         generation = machine.generation
