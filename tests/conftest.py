@@ -42,6 +42,7 @@ pytest_plugins = [
     "common_fixtures",
     "generous_limits",
     "hidden_faults",
+    "interrupts",
     "leaks",
     "loop_clock",
     "needs",

@@ -15,7 +15,7 @@ import click
 import pytest
 from real_nodes.logs_of_failed_tests import has_late_freeze
 from runner import branch_coverage, soak
-from runner.run import Run
+from runner.run import PYTEST, Run
 from runner.stalls import SHORTEST_STALL_S, measuring_stalls, read_stalls
 
 from quorate.core.authority.lease import LATE_FREEZE_REASON
@@ -50,6 +50,28 @@ TWO_OWNERS: Final = """try:
         finally:
             stand_still(); raise TimeoutError"""
 
+INTERRUPTED_WORKER: Final = """
+import subprocess, sys, pytest
+
+@pytest.fixture(scope="module")
+def lab():
+    yield
+    subprocess.run((sys.executable, "-c", "import pytest"))  # a teardown takes time
+    open("removed", "w").close()
+
+def test_gets_ctrl_c(lab):
+    raise KeyboardInterrupt
+"""
+INTERRUPTED_CONTROLLER: Final = """
+from xdist.workermanage import NodeManager
+
+NodeManager.EXIT_TIMEOUT = 0
+
+def pytest_runtest_logreport(report):
+    if hasattr(report, "node"):  # only in the controller
+        raise KeyboardInterrupt
+"""
+
 
 def run_tests(root: Path, failure: str, *, directory: str = "lab", other_file: str = "") -> Run:
     """Run a tiny project with a test that passes, and a test that fails at its first try."""
@@ -78,6 +100,16 @@ def test_test_on_real_nodes_runs_once_more_after_a_stall(tmp_path: Path, capfd: 
 def test_short_stall_is_enough_if_a_node_was_too_late_to_freeze(tmp_path: Path) -> None:
     run = run_tests(tmp_path, f"stand_still(length_s=0.1); {AFTER_A_LATE_FREEZE}")
     assert (list(run.repeated), run.with_result("failed")) == (["tests/lab/test_once.py::test_fails_once"], [])
+
+
+@pytest.mark.slow
+def test_teardown_after_ctrl_c_may_outlast_the_timeout_of_xdist(tmp_path: Path) -> None:
+    (tmp_path / "test_interrupted.py").write_text(INTERRUPTED_WORKER)
+    (tmp_path / "conftest.py").write_text(INTERRUPTED_CONTROLLER)
+    words = ("env", "PYTEST_DISABLE_PLUGIN_AUTOLOAD=1", *PYTEST, "-p", "xdist.plugin", "-p", "interrupts", "-n", "1")
+    done = subprocess.run(words, cwd=tmp_path, check=False)
+    assert done.returncode == pytest.ExitCode.INTERRUPTED
+    assert (tmp_path / "removed").exists()
 
 
 def test_only_a_late_freeze_during_the_test_counts(tmp_path: Path) -> None:
