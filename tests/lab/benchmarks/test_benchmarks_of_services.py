@@ -16,7 +16,7 @@ from figures import SMALLEST
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(0)]
 
 
-@pytest.mark.needs("haproxy", "postgresql", "nfs", "xfs")
+@pytest.mark.needs("systemd", "ssh", "nginx", "haproxy", "postgresql", "pgbackrest", "curl", "nfs", "xfs")
 @pytest.mark.parametrize("name", OF_SERVICES)
 def test_benchmark_reports_figures_in_its_smallest_size(name: str) -> None:
     check_benchmark(name)
