@@ -21,6 +21,7 @@ from quorate.core.fencing.targets import (
     fence_history_transaction,
     level_fingerprint,
 )
+from quorate.core.membership.admission_rules import admission_obstacle
 from quorate.core.membership.keep_running import should_keep_running
 from quorate.core.quorum.quorum_health import surviving_voters
 from quorate.core.quorum.votes import has_majority
@@ -110,12 +111,16 @@ class PowerOffTestTask:
             heard = {one.boot_id for one in self._heartbeats(node) if not one.silent}
             if heard & boots:
                 raise _TestFailed("the node has returned without a reboot, so it had not lost power")
-            return bool(heard) and (
-                node in self._view.authority.barred or bool(member and member.record.boot_id in heard)
-            )
+            return bool(heard) and (self._is_refused(node) or bool(member and member.record.boot_id in heard))
 
         await self._until(is_back, POWER_OFF_TEST_TIMEOUT_S - 2 * PREPARATION_TIMEOUT_S, "the node has not returned")
         return sum(one.duration_ms for one in (off + on if fence_action(level, level[0]) == "reboot" else off))
+
+    def _is_refused(self, node: int) -> bool:
+        """Return True if the node asks to join, but will not be admitted soon, for example in a quarantine."""
+        obstacle = admission_obstacle(self._view, node, self._context.wall_time_s())
+        # A node that was just declared down waits only for the next write of the coordinator.
+        return node in self._view.authority.joins and obstacle is not None and obstacle.code != "failure_not_counted"
 
     def _heartbeats(self, node: int) -> list[PeerObservation]:
         return [one for one in self._context.heard() if one.peer.node == node]
