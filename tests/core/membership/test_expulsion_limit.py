@@ -10,7 +10,8 @@ from quorate.core.membership.expulsion_limit import node_down_rate_limit, remain
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.base import decode, replace
+from quorate.model.cluster.fencing import FenceDevice, FenceHistory, PowerOffTest
 from quorate.model.cluster.membership import (
     JoinRequest,
     MemberRecord,
@@ -82,6 +83,19 @@ def test_clean_stop_or_absent_node_that_is_back_does_not_count_as_an_expulsion()
     cluster.put(keys.join_request_key(3), JoinRequest(node=3, incarnation="3.b"))
     lose(cluster, 3, "ended")  # the node stopped itself and is back immediately: this counts
     assert remaining_expulsions(cluster.view, 1000.0) == 1
+
+
+def test_power_off_test_counts_neither_as_an_expulsion_nor_toward_a_quarantine() -> None:
+    cluster = made()
+    requested = PowerOffTest(id="t", by=1, level="pdu", at_s=990.0)
+    for node, test in ((4, requested), (5, replace(requested, state="running"))):
+        cluster.put(keys.fencing_history_key(node), FenceHistory(test=test))
+        lose(cluster, node, "fenced")
+    _, writes = failure_count_transaction(cluster.view, 1000.0, SharedOutageTracker())
+    assert [decode(write.value, NodeFailureHistory) for write in writes] == [
+        NodeFailureHistory(last_counted="4.a", failures=(1000.0,), expulsions=(1000.0,)),  # it failed before its test
+        NodeFailureHistory(last_counted="5.a"),
+    ]
 
 
 def test_operator_can_reset_the_expulsion_limit_and_0_means_no_limit() -> None:

@@ -1,6 +1,7 @@
 """Limit how many nodes the cluster may declare down per period without an operator (decision 0065).
 
-Every node failure in the period counts, unless the node was only unreachable and now asks to rejoin.
+Every node failure in the period counts, unless the node was only unreachable and now asks to rejoin. A power-off test
+is no failure.
 
 The period is measured by the wall clock. A wrong clock affects only how long the cluster waits, never which nodes may
 run resources.

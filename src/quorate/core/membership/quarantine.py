@@ -1,8 +1,8 @@
 """Keep nodes that fail repeatedly out of the cluster for some time (behaviours 02 §6, decision 0042).
 
-Each unclean stop of a node counts as one failure, except in an outage of the whole cluster. A node cannot rejoin until
-its last failure is recorded. If its failures within an hour reach the threshold, it is quarantined for the configured
-duration.
+Each unclean stop of a node counts as one failure, except in an outage of the whole cluster or in a power-off test. A
+node cannot rejoin until its last failure is recorded. If its failures within an hour reach the threshold, it is
+quarantined for the configured duration.
 
 The times are wall-clock times. A wrong clock affects only how long a node waits, never which nodes may run resources.
 """
@@ -13,6 +13,7 @@ from typing import Final
 
 from quorate.core.authority.messages import Peer, SentinelReport
 from quorate.core.authority.step_context import peer_of
+from quorate.core.fencing.targets import active_power_off_test
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
@@ -127,12 +128,14 @@ def failure_count_transaction(
         is_victim = peer_of(member.record) in outage.victims
         # The heartbeat about the end of a clean stop can arrive before the record of its beginning.
         has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
+        test = active_power_off_test(view, node, wall_s)
+        is_planned = has_stopped or (test is not None and test.state == "running")
         guards.append(unchanged_guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
-        if not (has_stopped or is_rejoining(view, node) or (is_victim and node in outage.heard)):
+        if not (is_planned or is_rejoining(view, node) or (is_victim and node in outage.heard)):
             expulsions = (*expulsions, wall_s)[-MAX_RECORDED_FAILURES:]
         failures = (
             node_failure_history(view, node).failures
-            if is_victim or has_stopped
+            if is_victim or is_planned
             else (*recent, wall_s)[-MAX_RECORDED_FAILURES:]
         )
         made = NodeFailureHistory(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
