@@ -20,7 +20,7 @@ from in_memory.console_browser import add_past
 from in_memory.fenced_nodes import strand
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_soak import first
-from playwright.async_api import Browser, Locator, Page, ViewportSize, async_playwright, expect
+from playwright.async_api import Browser, Locator, Page, Route, ViewportSize, async_playwright, expect
 from servers.tcp_proxy import TcpProxy
 
 from quorate.adapters.passwords import hash_password
@@ -249,7 +249,6 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
         await use(page, button, by_keyboard=by_keyboard)
         await expect(dialog, f"{verb} {name}").to_have_count(0)
         await expect(page).to_have_url(next_path)
-        # The name alone is not enough: a late refresh can show the previous result again.
         await expect(page.locator(".result")).to_contain_text(title)
     assert window.world.stopped == (acts[-1] == ACTS[-1])
     assert not window.messages
@@ -270,6 +269,25 @@ async def test_dialog_shows_new_consequences_when_something_else_is_chosen(windo
     assert move.to == 2
     await window.world.assign("web", 2, 2)  # the button "Move…" has the focus again, and the page goes on
     await expect(page.locator(".state")).to_contain_text("on node2")
+
+
+async def test_refresh_does_not_hide_that_a_change_is_under_way(window: Window) -> None:
+    page, held = window.page, asyncio.Queue[Route]()
+    await window.open("/groups/web")
+    await page.keyboard.press("m")
+    await page.get_by_role("dialog").get_by_label("Move the group to").select_option("node2")
+    await expect(page.get_by_role("cell", name="moves to node2")).to_be_visible()
+    await page.route(
+        "**/groups/web/move",
+        lambda route: held.put(route) if "do=it" in (route.request.post_data or "") else route.continue_(),
+    )
+    await page.get_by_role("button", name="Move web").click()
+    change = await held.get()
+    await window.world.assign("web", 2, 2)
+    await expect(page.locator(".state")).to_contain_text("on node2")
+    assert await page.locator(".result").inner_text() == "The change is under way…"
+    await change.continue_()
+    await expect(page.locator(".result")).not_to_contain_text("The change is under way")
 
 
 async def test_fence_device_is_added_from_the_menu(window: Window) -> None:

@@ -99,13 +99,16 @@ async function refresh() {
     wanted = false;
     last = Date.now();
     try {
+      const changesBefore = changesEnded;
       const answer = await ask(location.href, { headers: { accept: "text/html" } });
       if (answer.redirected && new URL(answer.url).pathname === "/sign-in") {
         isSignedOut = true;
         sayOld("You are signed out.");
         break;
       }
-      if (answer.ok && !replaceParts(new DOMParser().parseFromString(await answer.text(), "text/html"))) wanted = true;
+      const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
+      if (isChanging || changesEnded !== changesBefore) fresh.querySelector("[data-part=result]")?.remove(); // outdated
+      if (answer.ok && !replaceParts(fresh)) wanted = true;
       lookAgain().catch(() => {}); // the stream says when the node answers again
     } catch { break; } // the stream says when the node answers again
   }
@@ -182,7 +185,7 @@ function sayOld(words) {
 
 // ---------------------------------------------------------------- dialogs
 
-let asking = 0, isChanging = false;
+let asking = 0, isChanging = false, changesEnded = 0;
 let before = ""; // the result of the last change, which stays if the next one is refused
 let isLeaving = false; // the object of this page is being deleted, so the page must not ask for it again
 
@@ -207,6 +210,7 @@ async function openDialog(url, body, former = null) {
     if (isLeaving) { location.href = former.dataset.ends; return; }
     const result = page.querySelector("[data-part=result]");
     if (result !== null) document.querySelector("[data-part=result]")?.replaceWith(result);
+    changesEnded++;
     refresh();
     return;
   }
