@@ -117,6 +117,17 @@ def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
         nodes.call(nodes.first.release_answers)
 
 
+def test_slow_response_of_a_node_that_was_reached_is_not_blamed_on_the_connection(nodes: TwoNodes) -> None:
+    with open_cluster("alpha", retry_for_s=0.0) as cluster:
+        assert cluster.who_am_i().node == "node1"
+        nodes.call(nodes.proxies[1].cut)
+        nodes.call(nodes.first.hold_answers)
+        with pytest.raises(NoConnection) as caught:
+            cluster.call(api.FORECAST(), timeout_s=0.2)
+        nodes.call(nodes.first.release_answers)
+    assert [problem.code for problem in caught.value.problems] == ["response_late"]
+
+
 @pytest.mark.slow
 def test_node_that_cannot_change_anything_now_is_left_for_another_one(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:

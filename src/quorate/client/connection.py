@@ -165,6 +165,9 @@ class Connection:
             except TransportError as loss:
                 await self._release(node)
                 failure: CallFailed = NoConnection([no_connection_problem(str(loss), [node.endpoint])])
+                if loss.timed_out:
+                    seconds = f"{request.timeout_s:g}"
+                    failure = NoConnection([error("response_late", receiver=node.name, seconds=seconds)])
                 if changes and loss.was_sent:
                     failure = OutcomeUnknown([error("response_lost", receiver=node.endpoint.label, problem=loss)])
                     if not is_idempotent:

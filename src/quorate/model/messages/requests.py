@@ -14,6 +14,12 @@ PROBLEMS: Final[Messages] = {
         cause="The connection closed before the response arrived, so it is not known if the change was made.",
         remedy="check whether the change was made; if not, send the request again",
     ),
+    "response_late": Message(
+        "{receiver} was reached, but did not respond to this request within {seconds} s",
+        cause="Dry runs, forecasts and comparisons have a low priority, so they are slow on a busy machine. The node "
+        "may also have failed meanwhile. Nothing was changed.",
+        remedy="try again, or send the request to another node. To see if the node is up: quorate status",
+    ),
     "body_not_json": Message(
         "the body of the request is not JSON: {problem}",
         cause="The API reads the body of every request as JSON. An empty body counts as a request without fields.",
