@@ -10,7 +10,7 @@ Each load has a new cluster of three machines with systemd, and acts on all of t
 - `loss`: each node drops 2 % of the packets that it receives.
 
 The web server must keep its process, and no node may lose its lease. The load ends a minute after the power loss,
-because etcd cannot work while every `fsync` takes longer than its election timeout.
+and a later takeover misses its target.
 `memory` and `disk` need the controllers of cgroup v1.
 """
 
@@ -19,7 +19,6 @@ from __future__ import annotations
 import argparse
 import contextlib
 import json
-import subprocess
 import sys
 import threading
 import time
@@ -28,22 +27,20 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from real_nodes.busy_disks import full_disk_queues
 from real_nodes.made_labs import seen_from_here, with_systemd
 from real_nodes.under_watch import Cluster
 
 from figures import CHANCE_OF_WORST, LEFT_OUT, exit_status, report, sized
-from other_clusters import NODES, outage_ms, run, start
+from other_clusters import NODES, outage_ms, run
 from overload import first_in_line
 from quorate.lab import outages
 from quorate.lab.cluster import Lab
-from quorate.lab.machine_disk import IMAGE_FILE
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import PROBE_TARGET, PYTHON, Scenario, group_processes
-from quorate.runtime.shell_scripts import read_script, shell_command
 
 CGROUPS: Final = Path("/sys/fs/cgroup")
 MEMORY_BYTES: Final = 768 << 20
-DISK_BYTES_PER_S: Final = 4 << 20
 LOAD_AFTER_POWER_LOSS_S: Final = 60.0
 BURN: Final = "import os\nfor _ in range(3): os.fork()\nwhile True: pass"
 ALLOCATE: Final = f"""import os, time
@@ -53,7 +50,6 @@ while True:
         os._exit(0)
     os.wait()"""
 """Like a database, the service survives when the kernel kills one of its processes."""
-BACK_UP: Final = read_script(__file__, "back-up")
 
 
 def add_service(scenario: Scenario, code: str) -> None:
@@ -99,19 +95,6 @@ def limited_memory(lab: Lab) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def full_disk_queue(scenario: Scenario) -> Iterator[None]:
-    lab, limits = scenario.lab, CGROUPS / "blkio/blkio.throttle.write_bps_device"
-    with contextlib.ExitStack() as stack:
-        for node in NODES:
-            words = ("losetup", "--noheadings", "--output=MAJ:MIN", "--associated", lab.directory / node / IMAGE_FILE)
-            device = subprocess.check_output(words, text=True).strip()
-            limits.write_text(f"{device} {DISK_BYTES_PER_S}")
-            stack.callback(limits.write_text, f"{device} 0")
-            start(lab, node, *shell_command(BACK_UP))
-        yield
-
-
-@contextlib.contextmanager
 def packet_loss(scenario: Scenario) -> Iterator[None]:
     chain = "chain loss { type filter hook input priority -10; iif != lo numgen random mod 100 < 2 drop; }"
     for node in NODES:
@@ -122,7 +105,7 @@ def packet_loss(scenario: Scenario) -> Iterator[None]:
 LOADS: Final[dict[str, Callable[[Scenario], contextlib.AbstractContextManager[None]]]] = {
     "cpu": all_cpu,
     "memory": all_memory,
-    "disk": full_disk_queue,
+    "disk": lambda scenario: full_disk_queues(scenario.lab, fsync_s=5),
     "loss": packet_loss,
 }
 CONTROLLERS: Final = {"memory": "memory", "disk": "blkio"}

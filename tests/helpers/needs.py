@@ -46,6 +46,7 @@ ABILITIES: Final[Mapping[str, Callable[[], str]]] = {
     "root": lambda: (
         namespaces_unavailable_reason() and f"needs root with all capabilities, but {namespaces_unavailable_reason()}"
     ),
+    "blkio": lambda: "" if Path("/sys/fs/cgroup/blkio/tasks").exists() else "needs the controller blkio of cgroup v1",
     "collapse-range": lambda: "" if _can_collapse_range() else "needs a temporary directory on ext4 or XFS",
     "pid-namespaces": lambda: "" if can_use_pid_namespaces() else "needs PID namespaces, which this machine forbids",
 }

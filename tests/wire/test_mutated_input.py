@@ -36,7 +36,7 @@ from quorate.control.execution.names import unknown_name_error
 from quorate.core.authority.messages import Acknowledgement, GroupSuspendLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.network.sessions import SessionHeader
-from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
+from quorate.core.quorum.member_health import find_failure_cause, parse_member_metrics
 from quorate.model import keys
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
 from quorate.model.backup.checkpoint import FileEntry, FileTree
@@ -274,7 +274,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "words of etcd": Parser(
         lambda data: (
             parse_version(data.decode(errors="replace")),
-            parse_fsync_metrics(data.decode(errors="replace")),
+            parse_member_metrics(data.decode(errors="replace")),
             find_failure_cause(data.decode(errors="replace").splitlines()),
         ),
         (b"etcd Version: 3.4.23\n", b"etcd_disk_wal_fsync_duration_seconds_sum 1.5\n", b'{"msg":"panic:","error":"x"}'),

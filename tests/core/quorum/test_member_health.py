@@ -5,9 +5,10 @@ from __future__ import annotations
 from quorate.core.quorum.member_health import (
     MEMBER_UNRESPONSIVE_AFTER_S,
     MemberHealth,
+    MemberMetrics,
     compare_data_hashes,
     find_failure_cause,
-    parse_fsync_metrics,
+    parse_member_metrics,
 )
 
 
@@ -64,10 +65,12 @@ def test_counters_of_disk_writes_are_found_in_the_metrics_of_a_member() -> None:
         "# HELP etcd_disk_wal_fsync_duration_seconds x\n"
         'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 4\n'
         "etcd_disk_wal_fsync_duration_seconds_sum 0.25\netcd_disk_wal_fsync_duration_seconds_count 40\n"
+        "etcd_server_has_leader 0\netcd_server_proposals_committed_total 1.234567e+06\n"
     )
-    assert parse_fsync_metrics(text) == (0.25, 40)
-    assert parse_fsync_metrics("etcd_disk_wal_fsync_duration_seconds_sum x\n") is None
-    assert parse_fsync_metrics("") is None
+    expected = MemberMetrics(has_leader=False, commit_index=1234567, fsyncs=40, fsync_total_s=0.25)
+    assert parse_member_metrics(text) == expected
+    assert [parse_member_metrics(text.replace("40", wrong)) for wrong in ("x", "NaN", "+Inf")] == [None] * 3
+    assert parse_member_metrics("") is None
 
 
 def test_member_is_distrusted_only_if_its_data_differ_from_a_majority_that_agrees() -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from promises import FINDINGS, check_nothing_lost
 from real_nodes import store_prober
-from real_nodes.made_labs import namespaced, sync_disk, wrap_etcd
+from real_nodes.made_labs import namespaced, sync_disk, voters_up, wrap_etcd
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
@@ -56,6 +56,19 @@ def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes(
         for nodes in ((1, 2, 3), (1,), (2,), (3,)):
             check_nothing_lost(missing(scenario.lab, lose_power_during_writes(scenario.lab, *nodes)))
             until("all nodes vote", lambda: scenario.has_voters_up(3), TIMEOUT_S)
+
+
+def test_returning_voter_joins_only_when_its_etcd_member_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    is_slow, has_started = tmp_path / "is-slow", tmp_path / "has-started"
+    delay = f'case "$1" in --name=*) test -e {is_slow} && sleep 2 && touch {has_started};; esac'
+    wrap_etcd(tmp_path, monkeypatch, delay)
+    with namespaced("d-late-member") as scenario:
+        scenario.lab.power_off(3)
+        until("node3 is down", lambda: scenario.has_voters_up(2), TIMEOUT_S)
+        is_slow.touch()
+        scenario.lab.power_on(3, CLI_ARGV)
+        until("the status counts its vote", lambda: len(voters_up(scenario.lab)) == 3, TIMEOUT_S)
+        assert has_started.exists()
 
 
 def test_checker_notices_a_store_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,7 @@ from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
 from quorate.core.authority import purposes
-from quorate.core.authority.membership import RESOURCE_HOST_WAIT_S, Membership
+from quorate.core.authority.membership import MAX_JOIN_DELAY_S, Membership
 from quorate.core.authority.messages import SentinelDesiredState
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST_TIMINGS
@@ -237,7 +237,7 @@ async def test_node_without_a_resource_host_asks_for_admission_after_the_limit(t
     async with restarted(tmp_path, {}) as node:
         node.down = True
         node.read_store()
-        node.now = 1.0 + RESOURCE_HOST_WAIT_S
+        node.now = 1.0 + MAX_JOIN_DELAY_S
         node.step()
         assert node.joins == ["join/2"]
 

@@ -1,8 +1,9 @@
-"""After a change of the profile, a node restarts its etcd member, and the coordinator records the end."""
+"""A node restarts its etcd member for a new profile, for slow disks, and when its disk is fast again."""
 
 from __future__ import annotations
 
 import contextlib
+import math
 import subprocess
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace as with_fields
@@ -12,16 +13,34 @@ import pytest
 from in_memory.node_in_memory import NodeInMemory
 from in_memory.task_context import REPORT, GivenContext
 
+from quorate.adapters.etcd.client import EtcdClient
+from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_timings import MemberTimingsTask
+from quorate.node.etcd.member_timings import FAST_DISK_CHECKS, MemberTimingsTask
+from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RestartProcess, RunProcess
+
+
+class LostElections(EtcdClient):
+    """A member without a leader, which has voted once more each time that its metrics are read."""
+
+    votes = 0
+
+    @override
+    async def http_get(self, endpoint: str, path: str) -> str:
+        self.votes += 1
+        return (
+            "etcd_server_has_leader 0\netcd_server_proposals_committed_total 7\n"
+            f"etcd_disk_wal_fsync_duration_seconds_count {self.votes}\netcd_disk_wal_fsync_duration_seconds_sum 9\n"
+        )
 
 
 class Node:
@@ -29,11 +48,28 @@ class Node:
 
     def __init__(self, world: NodeInMemory, root: Path) -> None:
         self.world = world
-        self.context = context = GivenContext(world.view, world.store, root=root, settings=Settings(etcd="/opt/etcd"))
+        self.context = context = GivenContext(
+            world.view, world.store, root=root, settings=Settings(etcd="/opt/etcd"), etcd_client=LostElections(())
+        )
+        context.cache_updated_at = math.inf  # the store responds
+        self._now_s = self.tick_s = 0.0
+        """How much time passes between two readings of the clock, and so during a test write."""
         context.report, context.saved_cluster = REPORT, replace(context.saved_cluster, cluster=world.view.cluster_spec)
         member = LocalMember(context, lambda _: True, self._may_start, lambda: None)
         member.data_dir.mkdir(parents=True)
-        self.task = MemberTimingsTask(context, member)
+        self.task = MemberTimingsTask(context, member, self._now)
+
+    def _now(self) -> float:
+        self._now_s += self.tick_s
+        return self._now_s
+
+    async def restarts_after(self, steps: int) -> list[str]:
+        """Take these steps, and return the election timeout of each restart."""
+        self.context.sent.clear()
+        for _ in range(steps):
+            await self.task.step()
+        commands = (one.argv for one in self.context.sent if isinstance(one, RunProcess))
+        return [word.partition("=")[2] for argv in commands for word in argv if word.startswith("--election-timeout")]
 
     async def _may_start(self) -> bool:
         return True
@@ -110,3 +146,34 @@ async def test_only_the_coordinator_records_that_the_new_profile_is_in_force(nod
     assert await node.settled_after_step() == "wide"
     node.context.is_coordinator = True
     assert await node.settled_after_step() == "default"
+
+
+async def test_member_whose_elections_fail_restarts_once_with_a_long_timeout(node: Node) -> None:
+    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    with node.member_runs_with(270):
+        assert await node.restarts_after(2) == []
+        assert await node.restarts_after(1) == ["10000"]
+    with node.member_runs_with(10_000):
+        assert await node.restarts_after(3) == []
+
+
+@pytest.mark.parametrize("has_witness", [True, False])
+async def test_member_keeps_its_timeout_beside_a_witness_or_only_one_voter(node: Node, *, has_witness: bool) -> None:
+    witness = (keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind="witness", votes=1))
+    no_vote = (f"{keys.SPEC_NODE}3", replace(node.world.view.nodes[3].record, votes=0))
+    await node.world.put(witness if has_witness else no_vote)
+    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    with node.member_runs_with(270):
+        assert await node.restarts_after(5) == []
+
+
+async def test_long_timeout_is_reported_and_ends_when_the_disk_has_been_fast_for_a_while(node: Node) -> None:
+    await node.members_report(10_000, 270, 270)
+    assert [one.where for one in cluster_status(node.world).problems if one.code == "store_elections_slow"] == [
+        "node.node1"
+    ]
+    with node.member_runs_with(10_000):
+        for tick_s, steps in ((0.01, FAST_DISK_CHECKS - 1), (0.3, 1), (0.01, FAST_DISK_CHECKS - 1)):
+            node.tick_s = tick_s
+            assert await node.restarts_after(steps) == []
+        assert await node.restarts_after(1) == ["270"]

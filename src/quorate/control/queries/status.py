@@ -82,8 +82,9 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
+from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS
 from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, quorum_vote_obstacle, voter_name
-from quorate.core.timings.member_timings import has_majority_without, outdated_members
+from quorate.core.timings.member_timings import has_majority_without, has_slow_disk_timeout, outdated_members
 from quorate.core.timings.timing_advice import (
     lease_choices,
     max_takeover_delay_s,
@@ -215,8 +216,13 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
     found += checkpoint_save_errors(view)
     found += etcd_member_problems(view)
-    for name in (node_name(view, node) for node in outdated_members(view) if not has_majority_without(view, node)):
-        found.append(warning("member_timings_wait", where=f"node.{name}", node=name))
+    for node in outdated_members(view):
+        name = node_name(view, node)
+        if has_slow_disk_timeout(view, node):
+            seconds = SLOW_DISK_ELECTION_MS // 1000
+            found.append(warning("store_elections_slow", where=f"node.{name}", node=name, seconds=seconds))
+        elif not has_majority_without(view, node):
+            found.append(warning("member_timings_wait", where=f"node.{name}", node=name))
     found += key_rotation_warnings(view)
     found += custom_certificate_warnings(view, context.wall_time_s())
     found += certificate_expiry_warnings(view, context.wall_time_s())

@@ -41,8 +41,8 @@ from quorate.model.cluster.membership import JoinRequest, MemberRecord, StopProo
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.records import KeyAbsent, KeyUnchanged, Put
 
-RESOURCE_HOST_WAIT_S = 5.0
-"""How long a starting node waits for its resource host process before it joins the cluster anyway."""
+MAX_JOIN_DELAY_S = 5.0
+"""How long a starting node waits for its resource host and its etcd member before it joins the cluster anyway."""
 
 
 class MembershipStepResult(LocalValue):
@@ -90,6 +90,8 @@ class Membership:
         self.left = False
         self.can_host = True
         """True if the resource host is ready. Joining waits for it, because groups can be assigned immediately."""
+        self.is_member_starting = False
+        """True while the local etcd member starts. A voter joins afterwards, because its vote counts once it is up."""
         self.software = LOCAL_SOFTWARE_INFO
         """The software that this node runs, as reported in its join request."""
         self.compatible = True
@@ -335,9 +337,9 @@ class Membership:
     def _join_or_form(self, context: StepContext) -> None:
         view = context.view
         mine = view.joins.get(self.node)
-        waits_for_host = not self.can_host and context.now - self._incarnation_began_at < RESOURCE_HOST_WAIT_S
-        if waits_for_host:
-            context.schedule(self._incarnation_began_at + RESOURCE_HOST_WAIT_S)
+        is_ready = self.can_host and not (self.is_member_starting and self.node in view.voters)
+        if not is_ready and context.now - self._incarnation_began_at < MAX_JOIN_DELAY_S:
+            context.schedule(self._incarnation_began_at + MAX_JOIN_DELAY_S)
         elif mine is None or mine.record.incarnation != self.incarnation:
             request = JoinRequest(
                 node=self.node,

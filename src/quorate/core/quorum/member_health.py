@@ -12,6 +12,8 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
+from quorate.model.base import LocalValue
+
 MEMBER_UNRESPONSIVE_AFTER_S: Final = 8.0
 SLOW_FSYNC_MS: Final = 100
 """Mean fsync time from which a disk is reported as slow, because etcd elections become likely."""
@@ -33,6 +35,16 @@ _NOT_CORRUPTION: Final = re.compile(
     r"no space left|quota exceeded|read-only file system|input/output error|permission denied|too many open files|"
     r"out of memory|cannot allocate|downgrade"
 )
+
+
+class MemberMetrics(LocalValue):
+    """The metrics of an etcd member. Unlike its status, it serves them also while it waits for its disk."""
+
+    has_leader: bool
+    commit_index: int
+    fsyncs: int
+    """The number of fsyncs of the WAL since the process started."""
+    fsync_total_s: float
 
 
 class MemberHealth:
@@ -122,14 +134,15 @@ def _log_message(line: str) -> str:
     return ": ".join(parts) or line
 
 
-def parse_fsync_metrics(metrics: str) -> tuple[float, int] | None:
-    """Parse the total duration and the number of WAL fsyncs from etcd's metrics; None if they are missing."""
-    found: dict[str, float] = {}
-    for line in metrics.splitlines():
-        name, _, value = line.partition(" ")
-        if name in {"etcd_disk_wal_fsync_duration_seconds_sum", "etcd_disk_wal_fsync_duration_seconds_count"}:
-            try:
-                found[name.rpartition("_")[2]] = float(value)
-            except ValueError:
-                return None
-    return (found["sum"], int(found["count"])) if {"sum", "count"} <= found.keys() else None
+def parse_member_metrics(metrics: str) -> MemberMetrics | None:
+    """Parse the response of etcd's `/metrics`. Return None if a value is missing or no number."""
+    samples = {name: value for name, _, value in (line.partition(" ") for line in metrics.splitlines())}
+    try:
+        return MemberMetrics(
+            has_leader=bool(float(samples["etcd_server_has_leader"])),
+            commit_index=int(float(samples["etcd_server_proposals_committed_total"])),
+            fsyncs=int(float(samples["etcd_disk_wal_fsync_duration_seconds_count"])),
+            fsync_total_s=float(samples["etcd_disk_wal_fsync_duration_seconds_sum"]),
+        )
+    except (KeyError, ValueError, OverflowError):
+        return None

@@ -9,6 +9,7 @@ from __future__ import annotations
 from quorate.core.authority.step_context import lease_times_of
 from quorate.core.authority.timings import PROFILES
 from quorate.core.network.discovery import timings_of
+from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 
@@ -28,6 +29,12 @@ def outdated_members(view: ClusterView) -> list[int]:
     return [
         node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, desired_election_timeout_ms(view)}
     ]
+
+
+def has_slow_disk_timeout(view: ClusterView, node: int) -> bool:
+    """Return True if the node reports that its etcd member has the long election timeout for slow disks."""
+    status = view.store_member_status(node)
+    return status is not None and status.election_ms == SLOW_DISK_ELECTION_MS
 
 
 def has_majority_without(view: ClusterView, node: int) -> bool:

@@ -146,6 +146,14 @@ PROBLEMS: Final[Messages] = {
         "majority without it. Until then, the lease does not become shorter.",
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
     ),
+    "store_elections_slow": Message(
+        "the etcd member of {node!n} has an election timeout of {seconds} s, because slow disks made its elections "
+        "fail; a takeover can take a minute",
+        cause="A member writes each vote to its disk before it sends it. It gets its usual timeout again when its disk "
+        "is fast and the other voters have a majority without it.",
+        remedy="move the load, such as a backup, off the disks that hold /var/lib/quorate on the voters; start the "
+        "voters that are down",
+    ),
     "group_not_online": Message(
         "group {group} should be online, but is {state}{why:[: REASON]}",
         cause="The group is just starting or moving, or something prevents its start. Its clients get no service.",

@@ -44,7 +44,7 @@ class EtcdMemberStatus(Value, frozen=True, kw_only=True):
     slow_ms: int = 0
     """The disk's fsync latency, if it is too high. Otherwise 0."""
     election_ms: int = 0
-    """The election timeout with which the member runs, if the profile has changed. Otherwise 0."""
+    """The member's election timeout, if it differs from the profile's or the profile is changing. Otherwise 0."""
     full_disks: tuple[NearlyFullDisk, ...] = ()
     """The nearly full disks of the node. A node without a member reports them, too."""
     failed_tasks: dict[str, str] = {}

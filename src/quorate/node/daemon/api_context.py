@@ -16,7 +16,7 @@ from quorate.control.execution.access import Caller, caller_for_public_key
 from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
-from quorate.core.quorum.member_health import parse_fsync_metrics
+from quorate.core.quorum.member_health import MemberMetrics, parse_member_metrics
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.problems import Problem
@@ -153,9 +153,9 @@ class ApiContext:
     async def machine_facts(self, wait_s: float) -> MachineInventory:
         """Collect this machine's facts for cluster validation, including etcd's mean fsync time."""
         statuses = await collect_facts(self._context.file_paths)
-        times = await self._sync_times(wait_s)
+        metrics = await self._member_metrics(wait_s)
         cluster = self.view.cluster.record.name if self.view.cluster is not None else statuses.cluster
-        sync_ms = round(1000 * times[0] / times[1], 3) if times is not None and times[1] else -1.0
+        sync_ms = round(1000 * metrics.fsync_total_s / metrics.fsyncs, 3) if metrics and metrics.fsyncs else -1.0
         has_sentinel = bool(self._context.processes)  # it is the parent of this process
         problems = statuses.problems + (priority_warnings(self._context.settings, os.getppid()) if has_sentinel else ())
         return replace(statuses, problems=problems, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
@@ -169,13 +169,13 @@ class ApiContext:
             return replace(sent, names=names)
         return MachineProbeResults()
 
-    async def _sync_times(self, wait_s: float) -> tuple[float, int] | None:
-        """Return the local etcd member's total fsync time and count, or None if it does not respond in `wait_s`."""
+    async def _member_metrics(self, wait_s: float) -> MemberMetrics | None:
+        """Return the local etcd member's metrics, or None if it does not respond in `wait_s`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.local_member_url():
                     try:
-                        return parse_fsync_metrics(await self._context.etcd_client.http_get(endpoint, "/metrics"))
+                        return parse_member_metrics(await self._context.etcd_client.http_get(endpoint, "/metrics"))
                     except EtcdError as problem:
                         log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
                     await asyncio.sleep(METRICS_RETRY_INTERVAL_S)

@@ -161,6 +161,12 @@ class Daemon:
             states_changed=lambda: self._api.on_change(None),
         )
         self._peers.update_endpoints()
+        context.membership.is_member_starting = True
+
+    async def _join_when_member_has_started(self) -> None:
+        await self._background.member_health.until_member_has_started()
+        self.context.membership.is_member_starting = False
+        self._run_loop.step_soon()
 
     def _on_links_up(self) -> None:
         self.decisions.membership.links_up = True
@@ -189,6 +195,7 @@ class Daemon:
                 run_loop.spawn(work, name)
             run_loop.supervise("link wait", self._links.run)
             run_loop.supervise("member", self._member.run)
+            run_loop.supervise("member start", self._join_when_member_has_started)
             run_loop.supervise("member rebuild", self._rebuild.run)
             run_loop.supervise("member timings", MemberTimingsTask(self.context, self._member).run)
             run_loop.supervise("member version", MemberVersionTask(self.context, self._member).run)

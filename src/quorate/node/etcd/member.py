@@ -175,8 +175,11 @@ class LocalMember:
         elif "etcd" in self._context.processes or await self._may_start():
             self.start_existing(self._context.local_spec(), self._context.nodes())
 
-    def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...]) -> bool:
-        """Start the etcd member if it has a data directory or bootstraps a new cluster. Return True if started."""
+    def start_existing(self, own: NodeSpec, nodes: tuple[NodeSpec, ...], *, election_ms: int = 0) -> bool:
+        """Start the etcd member if it has a data directory or bootstraps a new cluster. Return True if started.
+
+        `election_ms` replaces the election timeout of the profile, unless it is 0.
+        """
         first = bool(own.votes) and not any(spec.votes for spec in nodes if spec.node != own.node)
         if not self.data_dir.exists():
             if not first:
@@ -188,8 +191,8 @@ class LocalMember:
                     "member is not started",
                 )
                 return False
-        initial = ((member_name(own.node), self._peer(own)),)
-        self._start(own, initial, new=not self.data_dir.exists())
+        settings = self._settings(own, ((member_name(own.node), self._peer(own)),), new=not self.data_dir.exists())
+        self._run(replace(settings, election_ms=election_ms or settings.election_ms))
         return True
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:

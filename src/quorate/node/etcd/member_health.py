@@ -9,6 +9,8 @@ reads until a hash comparison shows that all have the same data.
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 import re
 from collections.abc import Callable
@@ -17,12 +19,13 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.adapters.process.proc import start_time_ticks
+from quorate.core.authority.membership import MAX_JOIN_DELAY_S
 from quorate.core.quorum.member_health import (
     MemberHealth,
     compare_data_hashes,
     find_corruption,
     find_failure_cause,
-    parse_fsync_metrics,
+    parse_member_metrics,
     port_in_use_message,
 )
 from quorate.core.quorum.member_rollback import LogAheadOfCluster, LogRollback
@@ -42,6 +45,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
+START_POLL_INTERVAL_S: Final = 0.05
 IDLE_POLL_INTERVAL_S: Final = 5.0
 """Seconds between status requests to a healthy member while the store is idle and all nodes are reachable."""
 FSYNC_METRICS_INTERVAL_S: Final = 30.0
@@ -103,6 +107,19 @@ class MemberHealthTask:
                 await self.check()
             except StoreError:
                 continue  # store problems are reported elsewhere; the next check writes the report
+
+    async def until_member_has_started(self) -> None:
+        """Wait for the first read of the store. Then wait until the member has a leader, or is not about to get one."""
+        context = self._context
+        while not context.cache_updated_at:
+            await context.stepped()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(MAX_JOIN_DELAY_S):
+                while (endpoint := context.local_member_url()) and self._age.blocked_by is None:
+                    with contextlib.suppress(EtcdError):
+                        if (await self._etcd_client.status(endpoint)).leader:
+                            return
+                    await asyncio.sleep(START_POLL_INTERVAL_S)
 
     async def check(self) -> None:
         """Check this node's etcd member, and update its status record on a change. May raise StoreError."""
@@ -230,9 +247,9 @@ class MemberHealthTask:
         if self._now() >= self._measure_at:
             self._measure_at = self._now() + FSYNC_METRICS_INTERVAL_S
             self._old_log_bytes = await in_thread(_size, self._log)
-            found = parse_fsync_metrics(await self._etcd_client.http_get(endpoint, "/metrics"))
+            found = parse_member_metrics(await self._etcd_client.http_get(endpoint, "/metrics"))
             if found is not None:
-                self._health.record_fsyncs(*found)
+                self._health.record_fsyncs(found.fsync_total_s, found.fsyncs)
 
     async def _write_report(self, fails: bool) -> None:
         member, known = self._view.authority.up().get(self._node), self._view.store_members.get(self._node)

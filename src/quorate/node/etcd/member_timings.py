@@ -1,11 +1,17 @@
-"""Restart the local etcd member with new timeouts after the cluster's timing profile has changed."""
+"""Restart the local etcd member with new timeouts: for a new timing profile, for slow disks, and after slow disks."""
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Callable
 from typing import Final
 
+from quorate.adapters.etcd.errors import EtcdError
+from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS, ElectionMonitor
+from quorate.core.quorum.member_health import parse_member_metrics
 from quorate.core.timings.member_timings import (
     desired_election_timeout_ms,
+    has_slow_disk_timeout,
     is_profile_applied,
     is_profile_changing,
     must_restart_member,
@@ -13,21 +19,28 @@ from quorate.core.timings.member_timings import (
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, unchanged_guard
+from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_health import read_election_timeout_ms
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime.clock import boot_time_s
+from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
+FAST_DISK_CHECKS: Final = 20
+"""How many test writes in a row must be fast before a member gets the election timeout of the profile again."""
 
 
 class MemberTimingsTask:
-    """Restarts the local etcd member, in turn with the other nodes, after the cluster's timeouts have changed."""
+    """Restarts the local etcd member when it needs other timeouts. Unless elections fail, the nodes take turns."""
 
-    def __init__(self, context: NodeContext, member: LocalMember) -> None:
-        self._context, self._view, self._member = context, context.view, member
+    def __init__(self, context: NodeContext, member: LocalMember, now: Callable[[], float] = boot_time_s) -> None:
+        self._context, self._view, self._member, self._now = context, context.view, member, now
+        self._elections = ElectionMonitor()
+        self._fast_writes = 0
 
     async def run(self) -> None:
         """Run `step` once a second. Never returns."""
@@ -39,24 +52,52 @@ class MemberTimingsTask:
                 log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
 
     async def step(self) -> None:
-        """Restart the local etcd member if it is next in the rolling restart. May raise StoreError.
+        """Restart the local etcd member if its elections fail, or if it is next in the rolling restart.
 
-        On the coordinator, also mark the new timing profile as applied once all members use it.
+        On the coordinator, also mark the new timing profile as applied once all members use it. May raise StoreError.
         """
-        context, view, known = self._context, self._view, self._view.cluster
-        if known is None or context.report is None or not context.is_up():
+        context, view = self._context, self._view
+        if await self._do_elections_fail():
+            self._fast_writes = 0
+            self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its elections fail")
+            return
+        if has_slow_disk_timeout(view, context.node) and not await self._is_disk_fast_again():
+            return
+        if context.report is None or not context.is_up():
             return
         if must_restart_member(view, context.node) and not context.report.silent:
-            self._restart()
-        if is_profile_changing(view) and is_profile_applied(view) and context.leads():
+            self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
+        known = view.cluster
+        if known is not None and is_profile_changing(view) and is_profile_applied(view) and context.leads():
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
             await context.store.commit([unchanged_guard(keys.SPEC_CLUSTER, known)], [settled])
 
-    def _restart(self) -> None:
+    async def _do_elections_fail(self) -> bool:
         context = self._context
-        runs_with_ms = read_election_timeout_ms(context.processes.get("etcd", 0))
-        if runs_with_ms in {0, desired_election_timeout_ms(self._view)}:
+        if context.cache_age_s() < CHECK_INTERVAL_S and not self._elections.is_stalled:
+            return False
+        # A member of two could never restart with its previous timeout. And the member of a quorum resource keeps its
+        # short timeout, with which it would interrupt each longer election.
+        if len(context.other_member_urls()) < 2 or context.quorum_spec.votes or not (url := context.local_member_url()):
+            return False
+        with contextlib.suppress(EtcdError):
+            if (metrics := parse_member_metrics(await context.etcd_client.http_get(url, "/metrics"))) is not None:
+                return self._elections.do_elections_fail(self._now(), metrics)
+        return False
+
+    async def _is_disk_fast_again(self) -> bool:
+        """Make a test write, because an idle member makes none. Return True if the last ones were all fast."""
+        began_s, is_fast = self._now(), False
+        with contextlib.suppress(OSError):  # a full disk is reported elsewhere
+            await in_thread(write_file_atomically, self._context.file_paths.store / "fsync-test", b"\n")
+            is_fast = 1000 * (self._now() - began_s) < desired_election_timeout_ms(self._view)
+        self._fast_writes = self._fast_writes + 1 if is_fast else 0
+        return self._fast_writes >= FAST_DISK_CHECKS
+
+    def _restart(self, election_ms: int, why: str) -> None:
+        context = self._context
+        if read_election_timeout_ms(context.processes.get("etcd", 0)) in {0, election_ms}:
             return  # the member has restarted, and its report will say so
-        if self._member.start_existing(context.local_spec(), context.nodes()):
-            log.info("timings", detail=f"the etcd member restarts for profile {self._view.cluster_spec.profile}")
+        if self._member.start_existing(context.local_spec(), context.nodes(), election_ms=election_ms):
+            log.info("timings", detail=f"the etcd member restarts {why}")
             context.send_to_sentinel(RestartProcess("etcd"))

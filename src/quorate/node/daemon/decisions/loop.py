@@ -11,7 +11,7 @@ from itertools import chain
 from typing import Final
 
 from quorate.core.authority import purposes
-from quorate.core.authority.membership import RESOURCE_HOST_WAIT_S, Membership
+from quorate.core.authority.membership import MAX_JOIN_DELAY_S, Membership
 from quorate.core.authority.messages import SentinelDesiredState, SentinelReport
 from quorate.core.authority.step_context import (
     CommitRequest,
@@ -62,10 +62,12 @@ from quorate.node.daemon.decisions.outputs import Output, ReplicaCommand, StoreR
 
 MAX_STEP_INTERVAL_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
-TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4)
+TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4, 32)
 """The timeout multipliers for a transaction and its retries (decision 0269).
 
-An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
+An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower.
+The last multiplier outlasts two fsyncs of 5 s (decision 0480)."""
+NOT_URGENT_TIMEOUT_FACTOR: Final = 4
 
 
 class DaemonStateMachine:
@@ -94,7 +96,7 @@ class DaemonStateMachine:
         self._shared_host_ready = self._keys_known = True
         self.hosts_ready = False
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
-        self._host_expected_at = now + 3 * RESOURCE_HOST_WAIT_S  # a busy machine gets more time before a report
+        self._host_expected_at = now + 3 * MAX_JOIN_DELAY_S  # a busy machine gets more time before a report
         self._coordinator = Coordinator(node, self.view, wall_s)
         self._wall_s, self._future_times = wall_s, self._coordinator.future_times
         self._common_outage = SharedOutageTracker()
@@ -508,8 +510,9 @@ class DaemonStateMachine:
     def _send(self, request: Request) -> None:
         self._next_id += 1
         self._requests[self._next_id] = request
-        is_urgent = request.purpose != purposes.ReportNode("paths")
-        factor = TIMEOUT_FACTOR_BY_ATTEMPT[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
+        factor = TIMEOUT_FACTOR_BY_ATTEMPT[self._timeouts.get(request.purpose, 0)]
+        if request.purpose == purposes.ReportNode("paths"):
+            factor = max(factor, NOT_URGENT_TIMEOUT_FACTOR)
         self._outputs.append(StoreRequest(self._next_id, request, factor))
 
     def take_outputs(self) -> list[Output]:
