@@ -64,6 +64,7 @@ class ClusterFormation:
         """Restart the attempt to form the cluster, for example after a heartbeat from a coordinator."""
         self.quiet_since, self._written_revision, self._wait_began_at = now, 0, 0.0
         self.withholds_acks, self.order_serial = False, 0
+        self._suspected = None  # a late response must not begin the wait while this node acknowledges heartbeats
 
     def record_order(self, serial: int, context: StepContext) -> None:
         """Record the serial number of the request that tells this node's supervisor to stop acking heartbeats."""

@@ -71,6 +71,8 @@ class Suspicion(MutableState):
     """Since when the peer's lease is known to limit its groups; None while it may keep running (rule 18)."""
     adopting: int = 0
     """Revision of another node's suspicion record that this node reuses; 0 if this node writes a new one."""
+    was_sent: bool = False
+    """True once this node has asked the store to record or confirm this suspicion."""
     declaration_sent: bool = False
     """True if this node sent a transaction that declares the peer down and does not know its outcome yet."""
     limit_logged: bool = False
@@ -269,7 +271,7 @@ class FailureDetector:
         adoptable = record.suspicion is not None and (record.suspicion.must_leave or not suspicion.must_leave)
         if adoptable:
             if context.commit(purposes.SuspectNode(peer.node), guards, ()):
-                suspicion.adopting = known.revision
+                suspicion.adopting, suspicion.was_sent = known.revision, True
                 context.log_rule(5, "adopt suspicion", peer.node)
             return
         self._written_count += 1
@@ -288,7 +290,7 @@ class FailureDetector:
             ),
         )
         if context.commit(purposes.SuspectNode(peer.node), guards, (member_put_op(suspected),)):
-            suspicion.adopting = 0
+            suspicion.adopting, suspicion.was_sent = 0, True
             context.log_rule(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
 
     def _declare_down(
@@ -391,7 +393,7 @@ class FailureDetector:
             match outcome:
                 case ResponseOutcome(result=CommitResult() as result):
                     if isinstance(purpose, purposes.SuspectNode):
-                        if result.succeeded:
+                        if result.succeeded and suspicion.was_sent:  # else it is about an earlier suspicion
                             self._start_wait(suspicion, result, now)
                     else:
                         # The transaction committed, or its guard failed and can never hold again: the outcome is known.
