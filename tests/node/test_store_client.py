@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing
 from dataclasses import replace
@@ -280,3 +281,27 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
     outcome = await execute_request(Losing(MemoryStore().client(), "/q/"), request_, HASTY)
     assert isinstance(outcome, ResponseOutcome) == answered
     assert sent == 1 + answered
+
+
+@pytest.mark.parametrize("request_", [COMMIT, CommitRequest(COMMIT.purpose, COMMIT.guards, ())], ids=["write", "check"])
+@pytest.mark.parametrize(("first_s", "later_s", "within_s"), [(9.0, 9.0, 9.1), (99.0, 0.0, 0.2)], ids=["slow", "lost"])
+@pytest.mark.usefixtures("in_virtual_time")
+async def test_fourth_attempt_outlasts_a_slow_store_but_does_not_wait_for_a_lost_copy(
+    request_: CommitRequest, first_s: float, later_s: float, within_s: float
+) -> None:
+    latencies_s = itertools.chain([first_s], itertools.repeat(later_s))
+
+    class Slow(PrefixedStore):
+        @override
+        async def commit(
+            self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0
+        ) -> CommitResult:
+            latency_s = next(latencies_s)
+            await asyncio.sleep(min(latency_s, timeout_s))
+            if latency_s > timeout_s:
+                raise CommitOutcomeUnknown("no response")
+            return await super().commit(guards, writes, timeout_s=timeout_s)
+
+    async with asyncio.timeout(within_s):
+        outcome = await execute_request(Slow(MemoryStore().client(), "/q/"), request_, FAST_TIMINGS, timeout_factor=4)
+    assert isinstance(outcome, ResponseOutcome)

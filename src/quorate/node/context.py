@@ -79,6 +79,8 @@ class NodeContext:
         """The latest report of the sentinel. None if the sentinel has not reported yet."""
         self.processes: dict[str, int] = {}
         """The PIDs of this node's processes by name, as the sentinel last reported them. Empty before its report."""
+        self.stopped_processes: set[str] = set()
+        """The processes that this daemon has told the sentinel to stop. They are in `processes` until they exit."""
         self.cache_updated_at = 0.0
         """When the store last reported a change, in seconds since boot. 0 before the first read."""
         self.store_members: tuple[Member, ...] = ()
@@ -179,6 +181,10 @@ class NodeContext:
 
     def send_to_sentinel(self, message: channel.ToSentinel) -> None:
         """Send a message to the sentinel, or drop it if there is no connection."""
+        if isinstance(message, channel.StopProcess):
+            self.stopped_processes.add(message.name)
+        elif isinstance(message, channel.RunProcess):
+            self.stopped_processes.discard(message.name)
         if self._send is not None:
             self._send(message)
 

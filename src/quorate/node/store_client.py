@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import ssl
 from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from itertools import accumulate
 from pathlib import Path
 from typing import Final
 
@@ -149,36 +151,55 @@ async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Respon
 
 
 RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
+SLOW_STORE_FACTOR: Final = 4
+"""From this timeout multiplier on, earlier attempts have shown that the store is slow."""
+SLOW_STORE_TIMEOUT_S: Final = 11.0
+"""Seconds for which the first copy of a transaction waits for a slow store: two fsyncs of 5 s (decision 0480)."""
 
 
-async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
+async def _commit(store: Store, request: CommitRequest, timeout_s: float, *, is_slow: bool) -> CommitResult:
     """Execute an etcd transaction, and resend it if the response is slow. May raise StoreError.
 
     An etcd election can lose a request. Only compare-and-swap transactions are resent, as they cannot apply twice.
+    If the store `is_slow`, the first copy waits longer, and a further one follows whenever `timeout_s` is over.
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, ValueEquals))
-    attempts, done = list[asyncio.Task[CommitResult]](), set[asyncio.Task[CommitResult]]()
-    ends_at_s = boot_time_s() + timeout_s
+    copies, ends_at_s = 0, boot_time_s() + timeout_s
+
+    async def send(timeout_s: float) -> CommitResult:
+        nonlocal copies
+        copies += 1
+        return await store.commit(request.guards, request.writes, timeout_s=timeout_s)
+
+    async def resend(after_s: float) -> CommitResult:
+        await asyncio.sleep(after_s)
+        return await send(ends_at_s - boot_time_s())
+
+    async def keep_resending() -> CommitResult:
+        while True:
+            await asyncio.sleep(RESEND_AT_TIMEOUT_FRACTIONS[0] * timeout_s)
+            with contextlib.suppress(CommitOutcomeUnknown):
+                return await send(timeout_s)
+
+    if is_slow and (is_executed_once or not written):
+        senders = [send(max(timeout_s, SLOW_STORE_TIMEOUT_S)), keep_resending()]
+    else:
+        fractions = accumulate(RESEND_AT_TIMEOUT_FRACTIONS if is_executed_once else ())
+        senders = [send(timeout_s), *(resend(fraction * timeout_s) for fraction in fractions)]
+    attempts = [start_task(sender, "commit", raises=Exception) for sender in senders]
     try:
-        for part in (*(RESEND_AT_TIMEOUT_FRACTIONS if is_executed_once else ()), None):
-            left_s = ends_at_s - boot_time_s()
-            commit = store.commit(request.guards, request.writes, timeout_s=left_s)
-            attempts.append(start_task(commit, "commit", raises=Exception))
-            wait_s = None if part is None else part * timeout_s
-            done, _ = await asyncio.wait(attempts, timeout=wait_s, return_when=asyncio.FIRST_COMPLETED)
-            if done:
-                break
-        committed = await done.pop()
+        done, _ = await asyncio.wait(attempts, return_when=asyncio.FIRST_COMPLETED)
+        committed = await next(attempt for attempt in attempts if attempt in done)
     except StoreError as problem:
-        if len(attempts) > 1:
+        if copies > 1:
             raise CommitOutcomeUnknown(str(problem)) from problem
         raise
     finally:
         for attempt in attempts:
             attempt.cancel()
         await asyncio.gather(*attempts, return_exceptions=True)
-    if len(attempts) > 1 and not committed.succeeded:
+    if copies > 1 and not committed.succeeded:
         raise CommitOutcomeUnknown("an earlier copy of the transaction may have been executed")
     return committed
 
@@ -198,7 +219,8 @@ async def execute_request(
         timeout_s = timeout_factor * timings.store_commit_timeout_s + TIMEOUT_PER_EXTRA_WRITE_S * (
             len(request.writes) - 1
         )
-        return ResponseOutcome(sent_at, await _commit(store, request, timeout_s))
+        is_slow = timeout_factor >= SLOW_STORE_FACTOR
+        return ResponseOutcome(sent_at, await _commit(store, request, timeout_s, is_slow=is_slow))
     except CommitOutcomeUnknown:
         return UnknownOutcome() if isinstance(request, CommitRequest) else NotExecutedOutcome()
     except StoreError as problem:

@@ -14,17 +14,17 @@ Sample = tuple[float, bool, int, int]
 @pytest.mark.parametrize(
     ("samples", "fail_at_s"),
     [
-        pytest.param([(0, False, 7, 50), (5, False, 7, 51), (10, False, 7, 52)], [10], id="one vote after the other"),
-        pytest.param([(0, False, 7, 50), (5, True, 7, 52), (10, False, 7, 53)], [10], id="a leader, no commit"),
-        pytest.param([(0, False, 7, 50), (2, False, 7, 60)], [], id="a few split votes"),
+        pytest.param([(5 * n, False, 7, 50 + n) for n in range(5)], [15, 20], id="one vote after the other"),
+        pytest.param([(5 * n, n == 2, 7, 50 + n) for n in range(4)], [15], id="a leader that commits nothing"),
+        pytest.param([(n, False, 7, 50 + 3 * n) for n in range(10)], [9], id="only the other disk is slow"),
         pytest.param([(0, False, 7, 50), (600, False, 7, 50)], [], id="no majority"),
-        pytest.param([(0, True, 7, 40), (1, False, 7, 50), (600, False, 7, 51)], [], id="a leader that was cut off"),
-        pytest.param([(0, False, 7, 50), (5, False, 8, 53), (10, False, 8, 55)], [], id="slow progress"),
-        pytest.param([(0, True, 7, 50), (60, True, 7, 60)], [], id="a stable leader"),
-        pytest.param([(0, False, 7, 50), (9, False, 7, 0), (12, False, 7, 60)], [], id="a restart"),
+        pytest.param([(0, False, 7, 50), *((600 + n, False, 7, 52 + n) for n in range(4))], [], id="a partition ends"),
+        pytest.param([(20 * n, False, 7, 50 + n) for n in range(9)], [], id="a network that returns for moments"),
+        pytest.param([(5 * n, False, 7 + n // 3, 50 + n) for n in range(9)], [], id="slow progress"),
+        pytest.param([(5 * n, True, 7, 50 + n) for n in range(9)], [], id="a stable leader"),
     ],
 )
-def test_elections_fail_after_10_s_of_votes_without_a_commit(samples: list[Sample], fail_at_s: list[int]) -> None:
+def test_elections_fail_if_a_member_keeps_voting_without_a_commit(samples: list[Sample], fail_at_s: list[int]) -> None:
     monitor = ElectionMonitor()
     found = [
         at_s

@@ -15,18 +15,19 @@ from in_memory.task_context import REPORT, GivenContext
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.messages import Peer
+from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import WIDE_TIMINGS
+from quorate.core.timings.member_timings import MIN_FAST_WRITES, may_end_slow_disk_timeout
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
-from quorate.node.etcd.member_timings import FAST_DISK_CHECKS, MemberTimingsTask
+from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.runtime.overriding import override
-from quorate.wire.sentinel_channel import RestartProcess, RunProcess
+from quorate.wire.sentinel_channel import RestartProcess, RunProcess, StopProcess
 
 
 class LostElections(EtcdClient):
@@ -151,7 +152,7 @@ async def test_only_the_coordinator_records_that_the_new_profile_is_in_force(nod
 async def test_member_whose_elections_fail_restarts_once_with_a_long_timeout(node: Node) -> None:
     node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
     with node.member_runs_with(270):
-        assert await node.restarts_after(2) == []
+        assert await node.restarts_after(3) == []
         assert await node.restarts_after(1) == ["10000"]
     with node.member_runs_with(10_000):
         assert await node.restarts_after(3) == []
@@ -172,8 +173,31 @@ async def test_long_timeout_is_reported_and_ends_when_the_disk_has_been_fast_for
     assert [one.where for one in cluster_status(node.world).problems if one.code == "store_elections_slow"] == [
         "node.node1"
     ]
+    node.context.heard_nodes = with_leader(2, 3)
     with node.member_runs_with(10_000):
-        for tick_s, steps in ((0.01, FAST_DISK_CHECKS - 1), (0.3, 1), (0.01, FAST_DISK_CHECKS - 1)):
+        for tick_s, steps in ((0.01, MIN_FAST_WRITES - 1), (0.3, 1), (0.01, MIN_FAST_WRITES - 1)):
             node.tick_s = tick_s
             assert await node.restarts_after(steps) == []
         assert await node.restarts_after(1) == ["270"]
+
+
+async def test_long_timeouts_end_in_turn_and_only_if_the_other_members_work(node: Node) -> None:
+    await node.members_report(10_000, 10_000, 10_000)
+    view = node.world.view
+    assert not may_end_slow_disk_timeout(view, 2, with_leader(1, 3), MIN_FAST_WRITES)
+    assert may_end_slow_disk_timeout(view, 2, with_leader(1, 3), 99), "although the disk of node 1 stays slow"
+    assert not may_end_slow_disk_timeout(view, 2, with_leader(1), 99)
+
+
+async def test_member_that_was_told_to_stop_is_not_restarted_before_it_has_exited(node: Node) -> None:
+    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    node.context.send_to_sentinel(StopProcess("etcd"))
+    with node.member_runs_with(270):
+        assert await node.restarts_after(5) == []
+
+
+def with_leader(*nodes: int) -> list[PeerObservation]:
+    return [
+        PeerObservation(Peer(node, f"{node}.a"), epoch=1, up=True, acting=False, silent=False, log_led=True)
+        for node in nodes
+    ]

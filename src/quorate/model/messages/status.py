@@ -147,12 +147,12 @@ PROBLEMS: Final[Messages] = {
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
     ),
     "store_elections_slow": Message(
-        "the etcd member of {node!n} has an election timeout of {seconds} s, because slow disks made its elections "
-        "fail; a takeover can take a minute",
-        cause="A member writes each vote to its disk before it sends it. It gets its usual timeout again when its disk "
-        "is fast and the other voters have a majority without it.",
-        remedy="move the load, such as a backup, off the disks that hold /var/lib/quorate on the voters; start the "
-        "voters that are down",
+        "the etcd member of {node!n} has an election timeout of {seconds} s, because its elections kept "
+        "failing; a takeover can take a minute",
+        cause="Elections fail if the disks of the voters are too slow. The member gets its usual timeout again when "
+        "its disk is fast, and the other voters have a majority without it.",
+        remedy="move load, such as a backup, off the voters' disks for /var/lib/quorate, and start the voters that are "
+        "down. If the cluster has only two voters now, run: quorate node restart {node!q}",
     ),
     "group_not_online": Message(
         "group {group} should be online, but is {state}{why:[: REASON]}",

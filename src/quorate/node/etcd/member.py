@@ -33,7 +33,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import RunProcess, StopProcess
+from quorate.wire.sentinel_channel import RestartProcess, RunProcess, StopProcess
 
 PROMOTION_POLL_INTERVAL_S = 0.2
 """Seconds between the steps that add and promote a member.
@@ -194,6 +194,18 @@ class LocalMember:
         settings = self._settings(own, ((member_name(own.node), self._peer(own)),), new=not self.data_dir.exists())
         self._run(replace(settings, election_ms=election_ms or settings.election_ms))
         return True
+
+    def restart(self, election_ms: int = 0) -> bool:
+        """Restart the member with the current binary and timings, or with this election timeout.
+
+        Return False if there is no member to restart. One that was told to stop may have data that must not vote.
+        """
+        context = self._context
+        if "etcd" in context.stopped_processes:
+            return False
+        if is_started := self.start_existing(context.local_spec(), context.nodes(), election_ms=election_ms):
+            context.send_to_sentinel(RestartProcess("etcd"))
+        return is_started
 
     async def start_empty(self, members: tuple[Member, ...]) -> None:
         """Archive the etcd member's data directory, and restart the member with the same ID but no data.

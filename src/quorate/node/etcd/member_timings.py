@@ -14,6 +14,7 @@ from quorate.core.timings.member_timings import (
     has_slow_disk_timeout,
     is_profile_applied,
     is_profile_changing,
+    may_end_slow_disk_timeout,
     must_restart_member,
 )
 from quorate.model import keys
@@ -27,11 +28,8 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
-FAST_DISK_CHECKS: Final = 20
-"""How many test writes in a row must be fast before a member gets the election timeout of the profile again."""
 
 
 class MemberTimingsTask:
@@ -41,6 +39,7 @@ class MemberTimingsTask:
         self._context, self._view, self._member, self._now = context, context.view, member, now
         self._elections = ElectionMonitor()
         self._fast_writes = 0
+        """How many test writes in a row were fast."""
 
     async def run(self) -> None:
         """Run `step` once a second. Never returns."""
@@ -61,11 +60,14 @@ class MemberTimingsTask:
             self._fast_writes = 0
             self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its elections fail")
             return
-        if has_slow_disk_timeout(view, context.node) and not await self._is_disk_fast_again():
-            return
+        if has_slow_disk_timeout(view, context.node):
+            await self._test_disk()
+            is_due = may_end_slow_disk_timeout(view, context.node, context.heard(), self._fast_writes)
+        else:
+            is_due = must_restart_member(view, context.node)
         if context.report is None or not context.is_up():
             return
-        if must_restart_member(view, context.node) and not context.report.silent:
+        if is_due and not context.report.silent:
             self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
         known = view.cluster
         if known is not None and is_profile_changing(view) and is_profile_applied(view) and context.leads():
@@ -85,19 +87,16 @@ class MemberTimingsTask:
                 return self._elections.do_elections_fail(self._now(), metrics)
         return False
 
-    async def _is_disk_fast_again(self) -> bool:
-        """Make a test write, because an idle member makes none. Return True if the last ones were all fast."""
+    async def _test_disk(self) -> None:
+        """Measure a write to the member's disk, because an idle member makes none."""
         began_s, is_fast = self._now(), False
         with contextlib.suppress(OSError):  # a full disk is reported elsewhere
             await in_thread(write_file_atomically, self._context.file_paths.store / "fsync-test", b"\n")
             is_fast = 1000 * (self._now() - began_s) < desired_election_timeout_ms(self._view)
         self._fast_writes = self._fast_writes + 1 if is_fast else 0
-        return self._fast_writes >= FAST_DISK_CHECKS
 
     def _restart(self, election_ms: int, why: str) -> None:
-        context = self._context
-        if read_election_timeout_ms(context.processes.get("etcd", 0)) in {0, election_ms}:
+        if read_election_timeout_ms(self._context.processes.get("etcd", 0)) in {0, election_ms}:
             return  # the member has restarted, and its report will say so
-        if self._member.start_existing(context.local_spec(), context.nodes(), election_ms=election_ms):
+        if self._member.restart(election_ms):
             log.info("timings", detail=f"the etcd member restarts {why}")
-            context.send_to_sentinel(RestartProcess("etcd"))

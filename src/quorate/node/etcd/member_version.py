@@ -27,7 +27,6 @@ from quorate.node.log import log
 from quorate.node.store_client import tls_context
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
-from quorate.wire.sentinel_channel import RestartProcess
 
 CHECK_INTERVAL_S: Final = 1.0
 BINARY_CHECK_INTERVAL_S: Final = 5.0
@@ -133,9 +132,8 @@ class MemberVersionTask:
             and not (context.report is None or context.report.silent)
             and await self._do_others_respond()
         )
-        if may_restart and self._member.start_existing(context.local_spec(), context.nodes()):
+        if may_restart and self._member.restart():
             log.info("upgrade", detail=f"the etcd member restarts with etcd {report.installed}")
-            context.send_to_sentinel(RestartProcess("etcd"))
             self._restarted_pid = pid
         else:
             self._restarted_pid = 0

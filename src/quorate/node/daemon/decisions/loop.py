@@ -62,12 +62,10 @@ from quorate.node.daemon.decisions.outputs import Output, ReplicaCommand, StoreR
 
 MAX_STEP_INTERVAL_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
-TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4, 32)
+TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4)
 """The timeout multipliers for a transaction and its retries (decision 0269).
 
-An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower.
-The last multiplier outlasts two fsyncs of 5 s (decision 0480)."""
-NOT_URGENT_TIMEOUT_FACTOR: Final = 4
+An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
 
 
 class DaemonStateMachine:
@@ -510,9 +508,8 @@ class DaemonStateMachine:
     def _send(self, request: Request) -> None:
         self._next_id += 1
         self._requests[self._next_id] = request
-        factor = TIMEOUT_FACTOR_BY_ATTEMPT[self._timeouts.get(request.purpose, 0)]
-        if request.purpose == purposes.ReportNode("paths"):
-            factor = max(factor, NOT_URGENT_TIMEOUT_FACTOR)
+        is_urgent = request.purpose != purposes.ReportNode("paths")
+        factor = TIMEOUT_FACTOR_BY_ATTEMPT[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
         self._outputs.append(StoreRequest(self._next_id, request, factor))
 
     def take_outputs(self) -> list[Output]:
