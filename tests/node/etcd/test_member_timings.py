@@ -18,7 +18,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import WIDE_TIMINGS
-from quorate.core.timings.member_timings import MIN_FAST_WRITES, may_end_slow_disk_timeout
+from quorate.core.quorum.slow_disks import MIN_FAST_WRITES
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QuorumSpec
@@ -65,9 +65,10 @@ class Node:
         return self._now_s
 
     async def restarts_after(self, steps: int) -> list[str]:
-        """Take these steps, and return the election timeout of each restart."""
+        """Take these steps, each after a test write, and return the election timeout of each restart."""
         self.context.sent.clear()
         for _ in range(steps):
+            await self.task.test_disk()
             await self.task.step()
         commands = (one.argv for one in self.context.sent if isinstance(one, RunProcess))
         return [word.partition("=")[2] for argv in commands for word in argv if word.startswith("--election-timeout")]
@@ -150,7 +151,7 @@ async def test_only_the_coordinator_records_that_the_new_profile_is_in_force(nod
 
 
 async def test_member_whose_elections_fail_restarts_once_with_a_long_timeout(node: Node) -> None:
-    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    node.context.cache_updated_at, node.tick_s = -math.inf, 2.0
     with node.member_runs_with(270):
         assert await node.restarts_after(3) == []
         assert await node.restarts_after(1) == ["10000"]
@@ -163,7 +164,7 @@ async def test_member_keeps_its_timeout_beside_a_witness_or_only_one_voter(node:
     witness = (keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind="witness", votes=1))
     no_vote = (f"{keys.SPEC_NODE}3", replace(node.world.view.nodes[3].record, votes=0))
     await node.world.put(witness if has_witness else no_vote)
-    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    node.context.cache_updated_at, node.tick_s = -math.inf, 2.0
     with node.member_runs_with(270):
         assert await node.restarts_after(5) == []
 
@@ -181,16 +182,16 @@ async def test_long_timeout_is_reported_and_ends_when_the_disk_has_been_fast_for
         assert await node.restarts_after(1) == ["270"]
 
 
-async def test_long_timeouts_end_in_turn_and_only_if_the_other_members_work(node: Node) -> None:
-    await node.members_report(10_000, 10_000, 10_000)
-    view = node.world.view
-    assert not may_end_slow_disk_timeout(view, 2, with_leader(1, 3), MIN_FAST_WRITES)
-    assert may_end_slow_disk_timeout(view, 2, with_leader(1, 3), 99), "although the disk of node 1 stays slow"
-    assert not may_end_slow_disk_timeout(view, 2, with_leader(1), 99)
+async def test_member_with_a_slow_disk_restarts_in_advance_but_only_if_the_others_work(node: Node) -> None:
+    node.tick_s, node.context.heard_nodes = 2.0, with_leader(2)
+    with node.member_runs_with(270):
+        assert await node.restarts_after(5) == []
+        node.context.heard_nodes = with_leader(2, 3)
+        assert await node.restarts_after(1) == ["10000"]
 
 
 async def test_member_that_was_told_to_stop_is_not_restarted_before_it_has_exited(node: Node) -> None:
-    node.context.cache_updated_at, node.tick_s = -math.inf, 5.0
+    node.context.cache_updated_at, node.tick_s = -math.inf, 2.0
     node.context.send_to_sentinel(StopProcess("etcd"))
     with node.member_runs_with(270):
         assert await node.restarts_after(5) == []

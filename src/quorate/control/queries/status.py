@@ -82,8 +82,8 @@ from quorate.core.membership.versions import (
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS
 from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, quorum_vote_obstacle, voter_name
+from quorate.core.quorum.slow_disks import SLOW_DISK_ELECTION_MS
 from quorate.core.timings.member_timings import has_majority_without, has_slow_disk_timeout, outdated_members
 from quorate.core.timings.timing_advice import (
     lease_choices,

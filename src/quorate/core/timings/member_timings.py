@@ -7,20 +7,15 @@ all have restarted, the cluster uses the longer lease and the faster heartbeats 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
 
 from quorate.core.authority.messages import PeerObservation
 from quorate.core.authority.step_context import lease_times_of
 from quorate.core.authority.timings import PROFILES
 from quorate.core.network.discovery import timings_of
-from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS
 from quorate.core.quorum.member_rollback import has_majority_without_member
+from quorate.core.quorum.slow_disks import SLOW_DISK_ELECTION_MS
 from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
-
-MIN_FAST_WRITES: Final = 20
-FAST_WRITES_PER_TURN: Final = 5
-"""Each further voter needs this many more fast test writes, so that the members restart in turn."""
 
 
 def desired_election_timeout_ms(view: ClusterView) -> int:
@@ -62,17 +57,12 @@ def must_restart_member(view: ClusterView, node: int) -> bool:
     return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and has_majority_without(view, node)
 
 
-def may_end_slow_disk_timeout(view: ClusterView, node: int, heard: Iterable[PeerObservation], fast_writes: int) -> bool:
-    """Return True if this node's etcd member may restart with the election timeout of the profile.
+def others_keep_majority(view: ClusterView, node: int, heard: Iterable[PeerObservation]) -> bool:
+    """Return True if the records and the heartbeats both say that etcd has a majority without the member on `node`.
 
-    `fast_writes` counts the node's consecutive fast test writes. No member waits for another one, whose disk may stay
-    slow. A voter that has just joined counts only if its heartbeats say that its member has a leader.
+    The records alone are late, for example if another member is just restarting.
     """
-    voters = view.authority.voters
-    needed = MIN_FAST_WRITES + FAST_WRITES_PER_TURN * sum(other < node for other in voters)
-    return (
-        fast_writes >= needed and has_majority_without(view, node) and has_majority_without_member(heard, len(voters))
-    )
+    return has_majority_without(view, node) and has_majority_without_member(heard, len(view.authority.voters))
 
 
 def is_profile_applied(view: ClusterView) -> bool:

@@ -147,8 +147,8 @@ PROBLEMS: Final[Messages] = {
         remedy="start the voters that are down; if all are up, run when it suits you: quorate node restart {node!q}",
     ),
     "store_elections_slow": Message(
-        "the etcd member of {node!n} has an election timeout of {seconds} s, because its elections kept "
-        "failing; a takeover can take a minute",
+        "the etcd member of {node!n} has an election timeout of {seconds} s, because its disk was slow or "
+        "elections kept failing; a takeover can take a minute",
         cause="Elections fail if the disks of the voters are too slow. The member gets its usual timeout again when "
         "its disk is fast, and the other voters have a majority without it.",
         remedy="move load, such as a backup, off the voters' disks for /var/lib/quorate, and start the voters that are "

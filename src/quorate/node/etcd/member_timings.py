@@ -7,15 +7,15 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.core.quorum.failing_elections import SLOW_DISK_ELECTION_MS, ElectionMonitor
 from quorate.core.quorum.member_health import parse_member_metrics
+from quorate.core.quorum.slow_disks import SLOW_DISK_ELECTION_MS, DiskMonitor, ElectionMonitor
 from quorate.core.timings.member_timings import (
     desired_election_timeout_ms,
     has_slow_disk_timeout,
     is_profile_applied,
     is_profile_changing,
-    may_end_slow_disk_timeout,
     must_restart_member,
+    others_keep_majority,
 )
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -30,6 +30,8 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 1.0
+TEST_WRITE_INTERVAL_S: Final = 10.0
+"""Seconds between two test writes while the member has the election timeout of the profile."""
 
 
 class MemberTimingsTask:
@@ -37,9 +39,7 @@ class MemberTimingsTask:
 
     def __init__(self, context: NodeContext, member: LocalMember, now: Callable[[], float] = boot_time_s) -> None:
         self._context, self._view, self._member, self._now = context, context.view, member, now
-        self._elections = ElectionMonitor()
-        self._fast_writes = 0
-        """How many test writes in a row were fast."""
+        self._elections, self._disk = ElectionMonitor(), DiskMonitor()
 
     async def run(self) -> None:
         """Run `step` once a second. Never returns."""
@@ -50,50 +50,70 @@ class MemberTimingsTask:
             except StoreError as problem:
                 log.retry("timings", detail=f"the new profile is not in force yet: {problem}")
 
+    async def watch_disk(self) -> None:
+        """Run `test_disk` regularly. This is a task of its own, because a slow write must not delay `step`."""
+        while True:
+            is_long = has_slow_disk_timeout(self._view, self._context.node)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S if is_long else TEST_WRITE_INTERVAL_S)
+            if is_long or self._may_have_long_timeout():
+                await self.test_disk()
+
+    async def test_disk(self) -> None:
+        """Measure a write to the member's disk, because an idle member makes none."""
+
+        def write() -> float:
+            began_s = self._now()
+            write_file_atomically(self._context.file_paths.store / "fsync-test", b"\n")
+            return self._now() - began_s
+
+        with contextlib.suppress(OSError):  # a full disk is reported elsewhere
+            self._disk.record_write(await in_thread(write), desired_election_timeout_ms(self._view) / 1000)
+
     async def step(self) -> None:
-        """Restart the local etcd member if its elections fail, or if it is next in the rolling restart.
+        """Restart the local etcd member if it needs another election timeout, and it is its turn.
 
         On the coordinator, also mark the new timing profile as applied once all members use it. May raise StoreError.
         """
         context, view = self._context, self._view
         if await self._do_elections_fail():
-            self._fast_writes = 0
+            self._disk = DiskMonitor()
             self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its elections fail")
             return
-        if has_slow_disk_timeout(view, context.node):
-            await self._test_disk()
-            is_due = may_end_slow_disk_timeout(view, context.node, context.heard(), self._fast_writes)
-        else:
-            is_due = must_restart_member(view, context.node)
-        if context.report is None or not context.is_up():
+        if (known := view.cluster) is None or context.report is None or not context.is_up():
             return
-        if is_due and not context.report.silent:
-            self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
-        known = view.cluster
-        if known is not None and is_profile_changing(view) and is_profile_applied(view) and context.leads():
+        if not context.report.silent:
+            self._restart_in_turn()
+        if is_profile_changing(view) and is_profile_applied(view) and context.leads():
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
             await context.store.commit([unchanged_guard(keys.SPEC_CLUSTER, known)], [settled])
 
-    async def _do_elections_fail(self) -> bool:
-        context = self._context
-        if context.cache_age_s() < CHECK_INTERVAL_S and not self._elections.is_stalled:
-            return False
+    def _restart_in_turn(self) -> None:
+        context, view, node = self._context, self._view, self._context.node
+        if self._disk.is_slow and self._may_have_long_timeout():
+            if others_keep_majority(view, node, context.heard()):
+                self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its disk is slow")
+        elif has_slow_disk_timeout(view, node):
+            turn = sum(other < node for other in view.authority.voters)
+            if self._disk.is_fast_again(turn) and others_keep_majority(view, node, context.heard()):
+                self._restart(desired_election_timeout_ms(view), "with its usual election timeout: its disk is fast")
+        elif must_restart_member(view, node):
+            self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
+
+    def _may_have_long_timeout(self) -> bool:
         # A member of two could never restart with its previous timeout. And the member of a quorum resource keeps its
         # short timeout, with which it would interrupt each longer election.
-        if len(context.other_member_urls()) < 2 or context.quorum_spec.votes or not (url := context.local_member_url()):
-            return False
-        with contextlib.suppress(EtcdError):
-            if (metrics := parse_member_metrics(await context.etcd_client.http_get(url, "/metrics"))) is not None:
-                return self._elections.do_elections_fail(self._now(), metrics)
-        return False
+        context = self._context
+        is_voter = bool(context.local_member_url())
+        return is_voter and len(context.other_member_urls()) >= 2 and not context.quorum_spec.votes
 
-    async def _test_disk(self) -> None:
-        """Measure a write to the member's disk, because an idle member makes none."""
-        began_s, is_fast = self._now(), False
-        with contextlib.suppress(OSError):  # a full disk is reported elsewhere
-            await in_thread(write_file_atomically, self._context.file_paths.store / "fsync-test", b"\n")
-            is_fast = 1000 * (self._now() - began_s) < desired_election_timeout_ms(self._view)
-        self._fast_writes = self._fast_writes + 1 if is_fast else 0
+    async def _do_elections_fail(self) -> bool:
+        context = self._context
+        if (context.cache_age_s() >= CHECK_INTERVAL_S or self._elections.is_stalled) and self._may_have_long_timeout():
+            with contextlib.suppress(EtcdError):
+                text = await context.etcd_client.http_get(context.local_member_url(), "/metrics")
+                if (metrics := parse_member_metrics(text)) is not None:
+                    return self._elections.do_elections_fail(self._now(), metrics)
+        return False
 
     def _restart(self, election_ms: int, why: str) -> None:
         if read_election_timeout_ms(self._context.processes.get("etcd", 0)) in {0, election_ms}:

@@ -1,4 +1,4 @@
-"""Detect etcd elections that fail because the voters' disks are slow (decision 0480).
+"""Detect that an etcd member needs a long election timeout: its disk is slow, or its elections fail (decision 0480).
 
 A member writes each vote to its WAL before it sends the vote. If that takes longer than the election timeout, the
 candidate has begun the next election by then. So no election succeeds until the timeout is longer.
@@ -11,12 +11,39 @@ from typing import Final
 from quorate.core.quorum.member_health import MemberMetrics
 
 SLOW_DISK_ELECTION_MS: Final = 10_000
-"""The election timeout after failed elections. It outlasts two consecutive fsyncs of 5 s."""
+"""The election timeout for slow disks. It outlasts two consecutive fsyncs of 5 s."""
 MIN_LOST_VOTES: Final = 3
 ELECTIONS_FAIL_AFTER_S: Final = 8.0
 """The minimum time from the first lost vote to the last one."""
 MAX_VOTE_INTERVAL_S: Final = 15.0
 """A later vote begins a new series, for example after a partition."""
+MIN_SLOW_WRITE_S: Final = 1.0
+MIN_SLOW_WRITES: Final = 3
+MIN_FAST_WRITES: Final = 20
+FAST_WRITES_PER_TURN: Final = 5
+"""Each further voter needs this many more fast test writes, so that the members restart in turn."""
+
+
+class DiskMonitor:
+    """Counts the consecutive slow and fast test writes on a member's disk. A test write has two fsyncs."""
+
+    def __init__(self) -> None:
+        self._slow = self._fast = 0
+
+    def record_write(self, duration_s: float, election_s: float) -> None:
+        """Record a test write. `election_s` is the election timeout of the profile."""
+        # A candidate waits for up to two election timeouts.
+        self._slow = self._slow + 1 if duration_s > max(MIN_SLOW_WRITE_S, 4 * election_s) else 0
+        self._fast = self._fast + 1 if duration_s < election_s else 0
+
+    @property
+    def is_slow(self) -> bool:
+        """True if the disk has been too slow for an election for some time."""
+        return self._slow >= MIN_SLOW_WRITES
+
+    def is_fast_again(self, turn: int) -> bool:
+        """Return True if the disk has been fast for long enough. `turn` counts the voters with a lower number."""
+        return self._fast >= MIN_FAST_WRITES + FAST_WRITES_PER_TURN * turn
 
 
 class ElectionMonitor:
