@@ -57,3 +57,5 @@ def test_voters_whose_disks_become_fast_together_end_their_long_timeouts_in_turn
     for _ in range(25):
         disk.record_write(0.01, 0.27)
     assert [disk.is_fast_again(turn) for turn in range(3)] == [True, True, False]
+    disk.wait_for_turn()
+    assert [disk.is_fast_again(turn) for turn in range(3)] == [True, False, False]

@@ -14,6 +14,7 @@ from in_memory.node_in_memory import NodeInMemory
 from in_memory.task_context import REPORT, GivenContext
 
 from quorate.adapters.etcd.client import EtcdClient
+from quorate.adapters.etcd.messages import ResponseHeader, StatusResponse
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import with_lease_times
@@ -21,6 +22,7 @@ from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.core.quorum.slow_disks import MIN_FAST_WRITES
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import Settings
@@ -33,7 +35,11 @@ from quorate.wire.sentinel_channel import RestartProcess, RunProcess, StopProces
 class LostElections(EtcdClient):
     """A member without a leader, which has voted once more each time that its metrics are read."""
 
-    votes = 0
+    votes = leader = 0
+
+    @override
+    async def status(self, endpoint: str, *, timeout_s: float | None = None) -> StatusResponse:
+        return StatusResponse(header=ResponseHeader(member_id=1), leader=self.leader)
 
     @override
     async def http_get(self, endpoint: str, path: str) -> str:
@@ -49,8 +55,9 @@ class Node:
 
     def __init__(self, world: NodeInMemory, root: Path) -> None:
         self.world = world
+        self.etcd = LostElections(())
         self.context = context = GivenContext(
-            world.view, world.store, root=root, settings=Settings(etcd="/opt/etcd"), etcd_client=LostElections(())
+            world.view, world.store, root=root, settings=Settings(etcd="/opt/etcd"), etcd_client=self.etcd
         )
         context.cache_updated_at = math.inf  # the store responds
         self._now_s = self.tick_s = 0.0
@@ -188,6 +195,22 @@ async def test_member_with_a_slow_disk_restarts_in_advance_but_only_if_the_other
         assert await node.restarts_after(5) == []
         node.context.heard_nodes = with_leader(2, 3)
         assert await node.restarts_after(1) == ["10000"]
+
+
+async def test_leader_keeps_its_long_timeout_while_another_member_has_one(node: Node) -> None:
+    await node.members_report(10_000, 10_000, 270)
+    node.etcd.leader, node.context.heard_nodes = 1, with_leader(2, 3)
+    with node.member_runs_with(10_000):
+        assert await node.restarts_after(MIN_FAST_WRITES) == []
+        node.etcd.leader = 2
+        assert await node.restarts_after(1) == ["270"]
+
+
+async def test_member_with_a_slow_disk_does_not_restart_while_another_node_stops(node: Node) -> None:
+    await node.world.put((f"{keys.INTENT_NODE}3", NodeIntent(stopping=True)))
+    node.tick_s, node.context.heard_nodes = 2.0, with_leader(2, 3)
+    with node.member_runs_with(270):
+        assert await node.restarts_after(5) == []
 
 
 async def test_member_that_was_told_to_stop_is_not_restarted_before_it_has_exited(node: Node) -> None:

@@ -41,6 +41,10 @@ class DiskMonitor:
         """True if the disk has been too slow for an election for some time."""
         return self._slow >= MIN_SLOW_WRITES
 
+    def wait_for_turn(self) -> None:
+        """Record that the member may not restart now. The members still take turns when they all may again."""
+        self._fast = min(self._fast, MIN_FAST_WRITES)
+
     def is_fast_again(self, turn: int) -> bool:
         """Return True if the disk has been fast for long enough. `turn` counts the voters with a lower number."""
         return self._fast >= MIN_FAST_WRITES + FAST_WRITES_PER_TURN * turn

@@ -60,8 +60,13 @@ def must_restart_member(view: ClusterView, node: int) -> bool:
 def others_keep_majority(view: ClusterView, node: int, heard: Iterable[PeerObservation]) -> bool:
     """Return True if the records and the heartbeats both say that etcd has a majority without the member on `node`.
 
-    The records alone are late, for example if another member is just restarting.
+    The records alone are late, for example if another member is just restarting. Members also exit when their nodes
+    stop, and when the keys are replaced.
     """
+    if any(view.node_intent(other).stopping for other in view.authority.up()):
+        return False
+    if view.key_change is not None and view.key_change.record.step != "done":
+        return False
     return has_majority_without(view, node) and has_majority_without_member(heard, len(view.authority.voters))
 
 

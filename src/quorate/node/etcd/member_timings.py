@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import os
+import tempfile
 from collections.abc import Callable
 from typing import Final
 
@@ -20,26 +22,27 @@ from quorate.core.timings.member_timings import (
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, unchanged_guard
-from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_health import read_election_timeout_ms
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import in_thread
+from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
 TEST_WRITE_INTERVAL_S: Final = 10.0
 """Seconds between two test writes while the member has the election timeout of the profile."""
+TEST_WRITE_TIMEOUT_S: Final = 60.0
 
 
 class MemberTimingsTask:
-    """Restarts the local etcd member when it needs other timeouts. Unless elections fail, the nodes take turns."""
+    """Restarts the local etcd member when it needs another election timeout."""
 
     def __init__(self, context: NodeContext, member: LocalMember, now: Callable[[], float] = boot_time_s) -> None:
         self._context, self._view, self._member, self._now = context, context.view, member, now
         self._elections, self._disk = ElectionMonitor(), DiskMonitor()
+        self._executor = DiskExecutor("the disk of the etcd member", TEST_WRITE_TIMEOUT_S)
 
     async def run(self) -> None:
         """Run `step` once a second. Never returns."""
@@ -63,14 +66,17 @@ class MemberTimingsTask:
 
         def write() -> float:
             began_s = self._now()
-            write_file_atomically(self._context.file_paths.store / "fsync-test", b"\n")
+            with tempfile.TemporaryFile(dir=self._context.file_paths.store, buffering=0) as file:
+                for _ in range(2):  # the first one may come just as the disk's queue runs empty
+                    file.write(b"\n")
+                    os.fsync(file.fileno())
             return self._now() - began_s
 
-        with contextlib.suppress(OSError):  # a full disk is reported elsewhere
-            self._disk.record_write(await in_thread(write), desired_election_timeout_ms(self._view) / 1000)
+        with contextlib.suppress(OSError, DiskNotResponding):  # the member fails then, which is reported
+            self._disk.record_write(await self._executor.run(write), desired_election_timeout_ms(self._view) / 1000)
 
     async def step(self) -> None:
-        """Restart the local etcd member if it needs another election timeout, and it is its turn.
+        """Restart the local etcd member if it needs another election timeout, and may restart now.
 
         On the coordinator, also mark the new timing profile as applied once all members use it. May raise StoreError.
         """
@@ -79,25 +85,37 @@ class MemberTimingsTask:
             self._disk = DiskMonitor()
             self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its elections fail")
             return
-        if (known := view.cluster) is None or context.report is None or not context.is_up():
+        if view.cluster is None or context.report is None or not context.is_up():
             return
         if not context.report.silent:
-            self._restart_in_turn()
+            await self._restart_if_due()
         if is_profile_changing(view) and is_profile_applied(view) and context.leads():
+            known = view.cluster
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
             await context.store.commit([unchanged_guard(keys.SPEC_CLUSTER, known)], [settled])
 
-    def _restart_in_turn(self) -> None:
-        context, view, node = self._context, self._view, self._context.node
-        if self._disk.is_slow and self._may_have_long_timeout():
-            if others_keep_majority(view, node, context.heard()):
-                self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its disk is slow")
-        elif has_slow_disk_timeout(view, node):
-            turn = sum(other < node for other in view.authority.voters)
-            if self._disk.is_fast_again(turn) and others_keep_majority(view, node, context.heard()):
-                self._restart(desired_election_timeout_ms(view), "with its usual election timeout: its disk is fast")
-        elif must_restart_member(view, node):
-            self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
+    async def _restart_if_due(self) -> None:
+        view, node = self._view, self._context.node
+        turn = sum(other < node for other in view.authority.voters)
+        if not (self._may_have_long_timeout() and (self._disk.is_slow or has_slow_disk_timeout(view, node))):
+            if must_restart_member(view, node):
+                self._restart(desired_election_timeout_ms(view), f"for profile {view.cluster_spec.profile}")
+        elif not others_keep_majority(view, node, self._context.heard()):
+            self._disk.wait_for_turn()
+        elif self._disk.is_slow:
+            self._restart(SLOW_DISK_ELECTION_MS, "with a longer election timeout, because its disk is slow")
+        elif self._disk.is_fast_again(turn) and await self._is_dispensable():
+            self._restart(desired_election_timeout_ms(view), "with its usual election timeout: its disk is fast")
+
+    async def _is_dispensable(self) -> bool:
+        """Return False if this member leads others that still have the long timeout. They would need an election."""
+        context, view = self._context, self._view
+        if not any(has_slow_disk_timeout(view, other) for other in view.authority.voters - {context.node}):
+            return True
+        with contextlib.suppress(EtcdError):
+            status = await context.etcd_client.status(context.local_member_url())
+            return status.leader != status.header.member_id
+        return False
 
     def _may_have_long_timeout(self) -> bool:
         # A member of two could never restart with its previous timeout. And the member of a quorum resource keeps its
