@@ -38,12 +38,13 @@ def test_elections_fail_if_a_member_keeps_voting_without_a_commit(samples: list[
     ("writes_s", "election_s", "is_slow"),
     [
         ((2, 2, 2), 0.27, True),
-        ((9, 9, 0.01, 9, 9), 0.27, False),
+        ((9, 0.01, 9, 0.01, 9), 0.27, True),
+        ((9, 9, 0.01, 0.01, 0.01, 9), 0.27, False),
         ((0.9, 0.9, 0.9), 0.09, False),
         ((3, 3, 3), 1.0, False),
     ],
 )
-def test_disk_is_slow_after_three_writes_that_would_defeat_an_election(
+def test_disk_is_slow_if_three_of_five_writes_would_defeat_an_election(
     writes_s: tuple[float, ...], election_s: float, *, is_slow: bool
 ) -> None:
     disk = DiskMonitor()

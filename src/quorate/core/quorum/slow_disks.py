@@ -6,6 +6,7 @@ candidate has begun the next election by then. So no election succeeds until the
 
 from __future__ import annotations
 
+from collections import deque
 from typing import Final
 
 from quorate.core.quorum.member_health import MemberMetrics
@@ -19,27 +20,30 @@ MAX_VOTE_INTERVAL_S: Final = 15.0
 """A later vote begins a new series, for example after a partition."""
 MIN_SLOW_WRITE_S: Final = 1.0
 MIN_SLOW_WRITES: Final = 3
+RECENT_WRITES: Final = 5
 MIN_FAST_WRITES: Final = 20
 FAST_WRITES_PER_TURN: Final = 5
 """Each further voter needs this many more fast test writes, so that the members restart in turn."""
 
 
 class DiskMonitor:
-    """Counts the consecutive slow and fast test writes on a member's disk. A test write has two fsyncs."""
+    """Counts the slow and the fast test writes on a member's disk. A test write has two fsyncs."""
 
     def __init__(self) -> None:
-        self._slow = self._fast = 0
+        self._were_slow = deque[bool](maxlen=RECENT_WRITES)
+        self._fast = 0
+        """How many writes in a row were fast."""
 
     def record_write(self, duration_s: float, election_s: float) -> None:
         """Record a test write. `election_s` is the election timeout of the profile."""
         # A candidate waits for up to two election timeouts.
-        self._slow = self._slow + 1 if duration_s > max(MIN_SLOW_WRITE_S, 4 * election_s) else 0
+        self._were_slow.append(duration_s > max(MIN_SLOW_WRITE_S, 4 * election_s))
         self._fast = self._fast + 1 if duration_s < election_s else 0
 
     @property
     def is_slow(self) -> bool:
-        """True if the disk has been too slow for an election for some time."""
-        return self._slow >= MIN_SLOW_WRITES
+        """True if most of the recent writes were too slow for an election."""
+        return sum(self._were_slow) >= MIN_SLOW_WRITES
 
     def wait_for_turn(self) -> None:
         """Record that the member may not restart now. The members still take turns when they all may again."""

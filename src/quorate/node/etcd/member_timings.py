@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import tempfile
 from collections.abc import Callable
@@ -31,8 +32,10 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
-TEST_WRITE_INTERVAL_S: Final = 10.0
-"""Seconds between two test writes while the member has the election timeout of the profile."""
+TEST_WRITE_INTERVALS_S: Final = (7.0, 13.0, 8.5, 11.5)
+"""Seconds between the test writes while the member has the election timeout of the profile.
+
+With equal intervals, each write could meet a periodic load just as the disk's queue runs empty."""
 TEST_WRITE_TIMEOUT_S: Final = 60.0
 
 
@@ -55,9 +58,9 @@ class MemberTimingsTask:
 
     async def watch_disk(self) -> None:
         """Run `test_disk` regularly. This is a task of its own, because a slow write must not delay `step`."""
-        while True:
+        for interval_s in itertools.cycle(TEST_WRITE_INTERVALS_S):
             is_long = has_slow_disk_timeout(self._view, self._context.node)
-            await self._context.wait_for_next_check(CHECK_INTERVAL_S if is_long else TEST_WRITE_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S if is_long else interval_s)
             if is_long or self._may_have_long_timeout():
                 await self.test_disk()
 
