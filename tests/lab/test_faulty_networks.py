@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.cable import hear_announcements
-from real_nodes.made_labs import seen_from_here, state_directory
+from real_nodes.made_labs import quorate, seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.wal import read_wal_end
@@ -177,6 +177,22 @@ def test_groups_of_a_lost_node_start_elsewhere_although_no_heartbeat_arrives(clu
             cluster.lab.power_off(PREFERRED_NODE)
             taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
             assert cluster.owners_since(began_s) == [taker]
+
+
+def test_group_with_a_duplicate_address_does_not_take_the_clients_when_it_moves(cluster: Cluster) -> None:
+    owners = ",".join(cluster.others(PREFERRED_NODE))
+    with under_watch(cluster):
+        began_s = boot_time_s()
+        try:
+            added = quorate(cluster.lab, 1, "add", "twin", "--address", f"{VIRTUAL_IP}/24", "--possible-owner", owners)
+            assert "already in use" in added.stdout + added.stderr
+            for _ in range(2):
+                before = cluster.read_json("node1", "group", "show", "twin")["owner"]
+                quorate(cluster.lab, 1, "group", "move", "twin", "--wait", "--timeout", "2s")
+                assert cluster.read_json("node1", "group", "show", "twin")["owner"] != before
+            cluster.assert_no_interruption(began_s)
+        finally:
+            cluster.scenario.cli(1, "remove", "twin", "--yes")
 
 
 def test_packets_to_the_heartbeat_port_are_refused_on_another_network(cluster: Cluster) -> None:

@@ -33,7 +33,7 @@ from quorate.node.daemon.decisions.outputs import (
     ConnectToHost,
     GroupStateChanged,
     HostCommand,
-    PrepareGroup,
+    PrepareResources,
     ReplicaCommand,
     StoreRequest,
 )
@@ -237,7 +237,7 @@ class SimService:
                     self._timeline.counts[(rule, branch)] += 1
                 case ReplicaCommand():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
-                case PrepareGroup() | ConnectToHost() | GroupStateChanged():
+                case PrepareResources() | ConnectToHost() | GroupStateChanged():
                     pass
                 case AssignmentDecided(assignment=assignment):
                     self._timeline.trace(

@@ -22,7 +22,7 @@ from quorate.node.daemon.decisions.outputs import (
     ConnectToHost,
     GroupStateChanged,
     HostCommand,
-    PrepareGroup,
+    PrepareResources,
     ReplicaCommand,
     StoreRequest,
 )
@@ -168,8 +168,8 @@ class RunLoop:
                         self._hosts.send_command(command)
                     case ReplicaCommand() as order:
                         self._hosts.send_replica_order(order)
-                    case PrepareGroup(group=group):
-                        self._hosts.prepare(tuple(self._context.view.resources_of.get(group, {}).values()))
+                    case PrepareResources(specs=specs):
+                        self._hosts.prepare(specs)
                     case ConnectToHost(host=host):
                         self._hosts.connection(host)
                     case GroupStateChanged(group=group, online=online):

@@ -32,11 +32,12 @@ from quorate.model.resources.workload import (
     GroupStatus,
     ResourceFlags,
     ResourceSpec,
+    ResourceState,
     ResourceStatus,
 )
 from quorate.node.daemon.decisions.group_owner import TRANSIENT_STATUS_DELAY_S
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
-from quorate.node.daemon.decisions.outputs import HostCommand, Output, ReplicaCommand, StoreRequest
+from quorate.node.daemon.decisions.outputs import HostCommand, Output, PrepareResources, ReplicaCommand, StoreRequest
 
 
 def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMachine:
@@ -353,3 +354,18 @@ def test_start_delay_holds_on_an_owner_whose_clock_is_ahead() -> None:
         loop.step(now)
         commands = [one.command for one in loop.take_outputs() if isinstance(one, HostCommand)]
         assert any(isinstance(one, BringOnline) for one in commands) == starts
+
+
+@pytest.mark.parametrize(("state", "prepared"), [("online", ["r"]), ("failed", []), ("starting", [])])
+def test_next_owner_prepares_only_resources_that_are_online(state: ResourceState, prepared: list[str]) -> None:
+    """An address that had failed as a duplicate was announced after each move, and cut off its real owner."""
+    loop = owner_of_a_group()
+    status = GroupStatus(group="g", incarnation="1.a", number=5, resources={"r": ResourceStatus(state=state)})
+    written = {
+        keys.group_status_key(1, "g"): status,
+        f"{keys.ASSIGNMENT}g": Assignment(group="g", owner=1, incarnation="1.a", number=6, phase="stop", to=2),
+    }
+    loop.on_watch(StorePosition(1, 31), [WatchEvent(key, encode(value), 31) for key, value in written.items()])
+    loop.step(1.0)
+    hints = (one for one in loop.take_outputs() if isinstance(one, PrepareResources))
+    assert [spec.id for hint in hints for spec in hint.specs] == prepared

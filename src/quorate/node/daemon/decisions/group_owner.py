@@ -46,7 +46,7 @@ from quorate.node.daemon.decisions.outputs import (
     GroupStateChanged,
     HostCommand,
     Output,
-    PrepareGroup,
+    PrepareResources,
     dedicated_host_name,
     resource_host_name,
 )
@@ -321,9 +321,10 @@ class LocalGroupManager:
         return [GroupStateChanged(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
-        """Return a `PrepareGroup` command if the group may soon start on this node, or else an empty list.
+        """Return a `PrepareResources` command if the group may soon start on this node, or else an empty list.
 
         A start is likely if the group is moving here, or if this node is the failover target of a suspected owner.
+        Only online resources are prepared: an address takes a response to its early probe for the previous owner's.
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
@@ -336,7 +337,10 @@ class LocalGroupManager:
         if self._prepared.get(group) == trigger or not self._may_move_here(known.record, group, suspected=suspected):
             return []
         self._prepared[group] = trigger
-        return [PrepareGroup(group)]
+        report = self._view.facts.get((known.record.owner, group))
+        online = {own for own, one in report.record.resources.items() if one.state == "online"} if report else set()
+        members = self._view.resources_of.get(group, {}).values()
+        return [PrepareResources(tuple(one for one in members if one.id in online))]
 
     def _may_move_here(self, assignment: Assignment, group: str, *, suspected: bool) -> bool:
         if assignment.phase == "stop" and assignment.to == self.node:

@@ -57,10 +57,10 @@ class ReplicaCommand(LocalValue):
     """For a step that changes the primary's setting, the number that identifies its confirmation."""
 
 
-class PrepareGroup(LocalValue):
-    """A hint that a group may soon start on this node, so that its resources can prepare."""
+class PrepareResources(LocalValue):
+    """A hint that resources which are online on another node may soon start on this one."""
 
-    group: str
+    specs: tuple[ResourceSpec, ...]
 
 
 class ConnectToHost(LocalValue):
@@ -89,7 +89,7 @@ Output = (
     | StoreRequest
     | HostCommand
     | ReplicaCommand
-    | PrepareGroup
+    | PrepareResources
     | ConnectToHost
     | GroupStateChanged
     | RuleLogEntry
