@@ -187,6 +187,28 @@ def test_missing_prefix_length_is_taken_from_the_interface(cable: tuple[Namespac
 
 
 @pytest.mark.root
+def test_short_prefix_does_not_put_the_address_on_the_interface_of_another_subnet(
+    cable: tuple[Namespace, Namespace], tmp_path: Path
+) -> None:
+    owner, _ = cable
+    for command in ("link add n0 up type veth peer n1", "link set n1 up", "address add 198.51.100.1/28 dev n0"):
+        run("ip", "-n", owner.name, *command.split())
+    run("ip", "-n", owner.name, "address", "add", "198.51.100.65/26", "dev", "link0")
+    properties: dict[str, PropertyValue] = {"address": "198.51.100.80", "prefix_length": 24, "probe_timeout_ms": 0}
+    with HostUnderTest(tmp_path, prefix=("ip", "netns", "exec", owner.name)) as host:
+        service = host.connect()
+        bring_online(service, Open("r", "ip_address", "address", properties))
+        with contextlib.closing(owner.inside(RouteSocket)) as routes:
+            names = {link.index: link.name for link in routes.links()}
+            found = [names[one.interface_index] for one in routes.addresses() if one.address == "198.51.100.80"]
+        assert found == ["link0"]
+        run("ip", "-n", owner.name, "link", "set", "link0", "down")
+        second = Open("second", "ip_address", "second", {**properties, "address": "198.51.100.81"}, is_alternative=True)
+        service.send(second, Online("second", 1))
+        assert "link0 has no link" in service.state(ReportedState.CANNOT_HERE, "second").detail
+
+
+@pytest.mark.root
 def test_address_waits_for_its_interface_and_returns_after_short_faults_without_a_failure(
     cable: tuple[Namespace, Namespace], tmp_path: Path
 ) -> None:

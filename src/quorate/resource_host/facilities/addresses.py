@@ -266,6 +266,8 @@ class VirtualIpManager(Addresses):
             except ValueError:
                 return []
             own = [entry for entry in own if ipaddress.ip_address(entry.address) in subnet]
+            if not network:  # a prefix that is too short spans the subnets of other interfaces, too
+                own = [entry for entry in own if _shares_subnet(address, entry)] or own
         return sorted(own, key=lambda entry: (not links[entry.interface_index].has_link, -entry.prefix_length))
 
     async def _announce(self, address: ServiceAddress) -> None:
