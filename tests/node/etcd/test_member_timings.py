@@ -19,6 +19,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import WIDE_TIMINGS
+from quorate.core.network.paths import PathState
 from quorate.core.quorum.slow_disks import MIN_FAST_WRITES
 from quorate.model import keys
 from quorate.model.base import replace
@@ -65,7 +66,8 @@ class Node:
         context.report, context.saved_cluster = REPORT, replace(context.saved_cluster, cluster=world.view.cluster_spec)
         member = LocalMember(context, lambda _: True, self._may_start, lambda: None)
         member.data_dir.mkdir(parents=True)
-        self.task = MemberTimingsTask(context, member, self._now)
+        self.paths: list[PathState] = []
+        self.task = MemberTimingsTask(context, member, lambda: self.paths, self._now)
 
     def _now(self) -> float:
         self._now_s += self.tick_s
@@ -164,6 +166,25 @@ async def test_member_whose_elections_fail_restarts_once_with_a_long_timeout(nod
         assert await node.restarts_after(1) == ["10000"]
     with node.member_runs_with(10_000):
         assert await node.restarts_after(3) == []
+
+
+@pytest.mark.parametrize(
+    ("missing", "restarts"),
+    [
+        pytest.param((22, 20), [], id="both networks lose packets"),
+        pytest.param((22, 64), [], id="the only network loses packets"),
+        pytest.param((22, 2), ["10000"], id="one network is good"),
+        pytest.param((64, 64), ["10000"], id="the node is lost"),
+    ],
+)
+async def test_elections_that_fail_from_packet_loss_do_not_lengthen_the_timeout(
+    node: Node, missing: tuple[int, int], restarts: list[str]
+) -> None:
+    """After 20 s with a loss of 35 %, the next takeover took 17 s, and the healthy nodes lost their leases."""
+    node.context.cache_updated_at, node.tick_s = -math.inf, 2.0
+    node.paths = [PathState(2, name, lost < 64, 0, 100, 64, lost) for name, lost in zip("ab", missing, strict=True)]
+    with node.member_runs_with(270):
+        assert await node.restarts_after(4) == restarts
 
 
 @pytest.mark.parametrize("has_witness", [True, False])

@@ -19,6 +19,7 @@ from typing import NamedTuple
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 
 LOSS_WINDOW_HEARTBEATS = 64
+MAX_RELIABLE_LOSS = 0.1
 RTT_SMOOTHING_DIVISOR = 8
 """Divisor of the moving average of round-trip times: a new sample has a weight of 1/8 (RFC 6298)."""
 HEARTBEATS_PER_MTU_PROBE = 8
@@ -57,6 +58,13 @@ def has_path_recovered(before: Iterable[PathState], now: Iterable[PathState]) ->
     """
     lost = {(path.node, path.network) for path in before if not path.heard}
     return any(path.heard and (path.node, path.network) in lost for path in now)
+
+
+def has_lossy_peer(paths: Iterable[PathState]) -> bool:
+    """Return True if heartbeats of some peer arrive, but many are lost on each network on which they do."""
+    heard = [path for path in paths if path.heard]
+    reliable = {path.node for path in heard if path.missing <= MAX_RELIABLE_LOSS * path.expected}
+    return any(path.node not in reliable for path in heard)
 
 
 def rank_networks(node: int, networks: Iterable[str], paths: Iterable[PathState]) -> list[str]:

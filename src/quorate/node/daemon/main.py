@@ -197,7 +197,7 @@ class Daemon:
             run_loop.supervise("member", self._member.run)
             run_loop.supervise("member start", self._join_when_member_has_started)
             run_loop.supervise("member rebuild", self._rebuild.run)
-            timings = MemberTimingsTask(self.context, self._member)
+            timings = MemberTimingsTask(self.context, self._member, lambda: self.decisions.paths)
             run_loop.supervise("member timings", timings.run)
             run_loop.supervise("disk speed", timings.watch_disk)
             run_loop.supervise("member version", MemberVersionTask(self.context, self._member).run)

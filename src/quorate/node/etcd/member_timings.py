@@ -6,10 +6,11 @@ import contextlib
 import itertools
 import os
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
+from quorate.core.network.paths import PathState, has_lossy_peer
 from quorate.core.quorum.member_health import parse_member_metrics
 from quorate.core.quorum.slow_disks import SLOW_DISK_ELECTION_MS, DiskMonitor, ElectionMonitor
 from quorate.core.timings.member_timings import (
@@ -42,8 +43,14 @@ TEST_WRITE_TIMEOUT_S: Final = 60.0
 class MemberTimingsTask:
     """Restarts the local etcd member when it needs another election timeout."""
 
-    def __init__(self, context: NodeContext, member: LocalMember, now: Callable[[], float] = boot_time_s) -> None:
-        self._context, self._view, self._member, self._now = context, context.view, member, now
+    def __init__(
+        self,
+        context: NodeContext,
+        member: LocalMember,
+        paths: Callable[[], Iterable[PathState]],
+        now: Callable[[], float] = boot_time_s,
+    ) -> None:
+        self._context, self._view, self._member, self._paths, self._now = context, context.view, member, paths, now
         self._elections, self._disk = ElectionMonitor(), DiskMonitor()
         self._executor = DiskExecutor("the disk of the etcd member", TEST_WRITE_TIMEOUT_S)
 
@@ -129,7 +136,12 @@ class MemberTimingsTask:
 
     async def _do_elections_fail(self) -> bool:
         context = self._context
-        if (context.cache_age_s() >= CHECK_INTERVAL_S or self._elections.is_stalled) and self._may_have_long_timeout():
+        if has_lossy_peer(self._paths()):
+            # Packet loss defeats elections, too. A long timeout would only delay the next takeover.
+            self._elections = ElectionMonitor()
+        elif (
+            context.cache_age_s() >= CHECK_INTERVAL_S or self._elections.is_stalled
+        ) and self._may_have_long_timeout():
             with contextlib.suppress(EtcdError):
                 text = await context.etcd_client.http_get(context.local_member_url(), "/metrics")
                 if (metrics := parse_member_metrics(text)) is not None:
