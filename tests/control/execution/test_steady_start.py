@@ -12,6 +12,8 @@ from quorate.control.execution import wait
 from quorate.control.execution.stable_start import RECENT_START_WINDOW_S, STABILITY_PERIOD_S, wait_until_stable
 from quorate.control.groups import group as groups
 from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.cluster.membership import SuspicionRecord
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, Reason, ResourceStatus
 
@@ -90,3 +92,14 @@ async def test_address_or_long_running_program_is_reported_online_immediately(
     began_s = now_s()
     assert await wait_until_stable(world, {group}, wait.until_group_online(group), 30) == "done"
     assert now_s() - began_s < STABILITY_PERIOD_S / 2
+
+
+async def test_program_on_a_node_that_falls_silent_is_not_online(world: NodeInMemory) -> None:
+    """The new owner lost power a second after a move, and the command reported success."""
+    group = await should_be_online(world)
+    await comes_online(world, world.now_s)
+    waiting = asyncio.create_task(wait_until_stable(world, {group}, wait.until_group_online(group), 30))
+    await asyncio.sleep(STABILITY_PERIOD_S / 2)
+    suspicion = SuspicionRecord(id="s", author=2, epoch=1)
+    await world.put((keys.member_key(1), replace(world.view.authority.members[1].record, suspicion=suspicion)))
+    assert await waiting == "pending"

@@ -41,12 +41,13 @@ async def wait_until_stable(
 
     `started` has the ids of the groups or resources that were started. If a program exits early, wait for its restart.
     Also wait for the health checks of critical resources to pass, except checks that have never passed before.
+    The last report of a suspected owner does not count.
     """
 
     def is_ready(view: ClusterView) -> WaitOutcome:
         outcome = condition(view)
         awaited = (spec.critical and resource_status(view, spec).awaits_check for spec in _members(view, started))
-        return "pending" if outcome == "done" and any(awaited) else outcome
+        return "pending" if outcome == "done" and (any(awaited) or _has_suspected_owner(view, started)) else outcome
 
     clock = asyncio.get_running_loop()
     end_s = clock.time() + timeout_s
@@ -58,7 +59,7 @@ async def wait_until_stable(
 
         def check(view: ClusterView, same: RecentStarts = starts) -> WaitOutcome:
             still_runs = condition(view) == "done" and same.items() <= _recent_starts(context, view, started).items()
-            return "pending" if still_runs else "failed"
+            return "pending" if still_runs and not _has_suspected_owner(view, started) else "failed"
 
         left_s = end_s - clock.time()
         if await wait_for(context, check, min(STABILITY_PERIOD_S, left_s)) == "pending":
@@ -99,6 +100,12 @@ def _members(view: ClusterView, groups_or_resources: Iterable[str]) -> Iterator[
             yield view.resources[own].record
         else:
             yield from view.resources_of.get(own, {}).values()
+
+
+def _has_suspected_owner(view: ClusterView, started: set[str]) -> bool:
+    suspected = {node for node, known in view.authority.up().items() if known.record.suspicion is not None}
+    assignments = (get_group_assignment(view, spec.group) for spec in _members(view, started))
+    return bool(suspected) and any(one is not None and one.owner in suspected for one in assignments)
 
 
 def _recent_starts(context: Context, view: ClusterView, started: set[str]) -> RecentStarts:
