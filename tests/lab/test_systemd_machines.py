@@ -161,7 +161,7 @@ def test_cluster_aware_unit_finishes_its_work_and_finds_it_after_a_move(lab: Lab
 
 
 def test_unit_that_the_machine_needs_is_refused(lab: Lab) -> None:
-    for name in ("quorate", "dbus", "systemd-journald"):
+    for name in ("quorate", "dbus", "systemd-journald", "ssh"):
         done = quorate(lab, 1, "resource", "create", "needed", "--group", "clock", "--type", f"systemd:{name}")
         assert "must run on every node" in done.stderr
     done = quorate(lab, 1, "resource", "create", "wrong", "--group", "clock", "--type", "systemd:clok", "--dry-run")

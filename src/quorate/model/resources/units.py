@@ -14,7 +14,10 @@ SYSTEMD_TYPE_PREFIX: Final = "systemd:"
 RELOAD_VERB: Final = "reload"
 SERVICE_UNIT_SUFFIX: Final = ".service"
 
-_NEEDED: Final = ("quorate", "dbus", "dbus-broker", "init", "networking", "NetworkManager", "nftables", "polkit")
+_NEEDED: Final = (
+    *("quorate", "dbus", "dbus-broker", "init", "networking", "NetworkManager", "nftables", "polkit"),
+    *("ssh", "sshd"),  # as a resource, it would lock the administrators out of the other nodes
+)
 _NEEDED_PREFIXES: Final = ("systemd-", "user@", "user-runtime-dir@", "getty@", "ifup@", "dbus-org.")
 
 UnitState = Literal["missing", "controlled", "running", "uncontrolled"]
