@@ -15,6 +15,7 @@ from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, Lea
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
 from quorate.core.timings.suspend_limits import suspend_obstacle, with_node_liveness
 from quorate.core.timings.timing_advice import max_takeover_delay_s, short_lease_warnings
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
@@ -124,6 +125,22 @@ def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group
     assert suspension_downtime_s(resumption) == outage_s
     (advice,) = short_lease_warnings(cluster.view, DEFAULT_TIMINGS, WALL_S + 20)
     assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
+
+
+def test_daemon_that_starts_after_the_expiry_still_reports_the_interrupted_groups() -> None:
+    cluster = Cluster()
+    cluster.view = ClusterView()
+    lapses = LeaseExpiryTracker(2, cluster.view, int)
+    lapses.handle_report(replace(REPORT, now=9.4, lapsed_at=9.0, lease_until=9.0, suspended=("calm",)), WALL_S + 9.4)
+    lapses.handle_report(replace(REPORT, now=9.6, lapsed_at=9.0, lease_until=11.0), WALL_S + 9.6)
+    cluster.member(2)
+    for group, at_s in (("calm", 1.0), ("strict", 1.0), ("new", 9.8)):
+        cluster.group(group)
+        cluster.resource(f"{group}-program", group)
+        cluster.assigned(2, group, at_s=WALL_S + at_s)
+    resumption = written(cluster, lapses, 9.6 + LEASE_REGAIN_REPORT_DELAY_S).resumption
+    assert resumption is not None
+    assert (resumption.frozen, resumption.killed) == (("calm",), ("strict",))
 
 
 @pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stalled")])

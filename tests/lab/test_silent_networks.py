@@ -109,6 +109,21 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
         assert (server(cluster) == kept) == (role == "daemon")
 
 
+@pytest.mark.soak
+def test_incident_names_cause_and_group_although_the_daemon_has_restarted(cluster: Cluster) -> None:
+    with under_watch(cluster):
+        known = incidents(cluster)
+        cluster.lab.partition_all()
+        until_suspended(cluster, PREFERRED_NODE)
+        cluster.lab.kill(PREFERRED_NODE, ["daemon"])
+        until("the next daemon runs", lambda: shown(cluster.lab, "status", on=2) is not None)
+        cluster.restore()
+        until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
+        assert "1 group was suspended" in "".join(text for own, text in incidents(cluster).items() if own not in known)
+        timeline = listed(cluster, "node1", "timeline", "incident", "show")
+        assert any(one["node"] == PREFERRED_NODE and one["what"].endswith("daemon restarted") for one in timeline)
+
+
 @contextlib.contextmanager
 def with_setting(cluster: Cluster, name: str, value: str, previous: str) -> Iterator[None]:
     """Change the timings and change them back. The web server must keep its process, and each node its incarnation."""

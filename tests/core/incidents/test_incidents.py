@@ -130,7 +130,8 @@ def test_takeover_that_waited_for_the_expulsion_limit_says_so_and_keeps_the_time
     seen.decided("g", 600.0)
     seen.said("g", 600.5)
     incident, view = seen.one(), seen.cluster.view
-    assert (500, "n2", "cannot be declared down, because failover is suspended") in told(incident)
+    why = "failover is suspended by expulsion_limit or a maintenance"
+    assert (500, "n2", f"cannot be declared down, because {why}") in told(incident)
     seen.cluster.put(keys.INCIDENT + incident.id, incident)
     down = replace(view.authority.members[2].record, at_s=WALL_S + 600, stopped_at_s=WALL_S + 600)
     assert describe_down_cause(view, down, lambda at_s: f" at {at_s - WALL_S}") == "it failed at 9.5"
@@ -170,6 +171,25 @@ def test_outage_is_recorded_once_although_nodes_see_the_reports_in_another_order
     assert len(other.ended.keys() - {seen.one().id}) == 1
     cluster.put(keys.INCIDENT + seen.one().id, seen.one())
     other.update(cluster.view, None, 21.0, WALL_S + 21.0)
+    assert not other.ended
+
+
+def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> None:
+    """It did so when it became the coordinator, and one event had two incidents."""
+    seen, other = Watched(), IncidentRecorder()
+    ended = MemberRecord(node=1, state="down", incarnation="1.a", proof="ended", at_s=WALL_S, stopped_at_s=WALL_S - 3)
+    seen.cluster.put(keys.member_key(1), ended)
+    seen.see(20.0, [keys.member_key(1)])
+    other.update(seen.cluster.view, None, 20.0, WALL_S + 20.0)
+    for node in (2, 3):
+        resumption = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=3000)
+        seen.cluster.put(key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=resumption))
+        seen.see(20.5, [key])
+        other.update(seen.cluster.view, [key], 20.5, WALL_S + 20.5)
+    seen.see(30.0, [])
+    assert len(other.ended.keys() - {seen.one().id}) == 1
+    seen.cluster.put(key := keys.INCIDENT + seen.one().id, seen.one())
+    other.update(seen.cluster.view, [key], 31.0, WALL_S + 31.0)
     assert not other.ended
 
 
@@ -579,3 +599,18 @@ def test_outage_after_a_power_loss_of_all_nodes_is_a_lower_bound(kept_running: b
     seen.said("g", 12.2)
     seen.down(3, 14.0)
     assert seen.one().summary.endswith(f", {'' if kept_running else 'at least '}2.20 s after the failure")
+
+
+def test_power_loss_of_all_nodes_is_one_incident_whichever_node_forms_the_cluster_again() -> None:
+    seen = Watched()
+    seen.cluster.put(keys.COORDINATOR, CoordinatorRecord(node=3, epoch=2))
+    again = MemberRecord(node=3, state="up", incarnation="3.b", at_s=WALL_S, stopped_at_s=WALL_S - 3)
+    seen.cluster.put(keys.member_key(3), again)
+    seen.cluster.member(2, up=False)
+    seen.see(10.0, [keys.member_key(2), keys.member_key(3)])
+    seen.cluster.member(1, incarnation_id="b")
+    seen.see(10.1, [keys.member_key(1)])
+    seen.decided("g", 10.2)
+    seen.said("g", 10.3)
+    seen.see(30.0, [])
+    assert seen.one().nodes == (1, 2, 3)

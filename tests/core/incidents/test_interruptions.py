@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from in_memory.small_views import Cluster
 
 from quorate.core.incidents.availability import availability_updates
@@ -9,6 +10,7 @@ from quorate.core.incidents.interruptions import EndedInterruption, Interruption
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
+from quorate.model.cluster.membership import SuspicionRecord
 from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.monitoring.availability import GroupAvailability, Interruption
 from quorate.model.records import StorePosition, WatchEvent
@@ -120,3 +122,37 @@ def test_wait_for_a_lost_link_is_downtime() -> None:
     cluster.status(resources={"g-r": ResourceStatus(state="online", flags=ResourceFlags(waits_for_network=True))})
     recorder.update(cluster.view, [keys.group_status_key(1, "g")], 20.0)
     assert recorder.open == {"g": Interruption(since_s=20.0, cause="resource_failure")}
+
+
+@pytest.mark.parametrize("state", ["offline", "failed"])
+def test_group_that_a_silent_node_reports_as_stopped_has_a_node_failure(state: str) -> None:
+    """The sentinel hung. The daemon reported the killed group, and the downtime was booked as a planned move."""
+    cluster, recorder = watched()
+    suspicion = SuspicionRecord(id="s", author=1, epoch=1, silent_ms=500)
+    cluster.put(keys.member_key(2), replace(cluster.view.authority.members[2].record, suspicion=suspicion))
+    recorder.update(cluster.view, [keys.member_key(2)], 20.5)
+    cluster.status("h", states=state)
+    recorder.update(cluster.view, [keys.group_status_key(2, "h")], 21.4)
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 22.0)
+    assert (recorder.open, recorder.ended) == ({"h": Interruption(since_s=20.0, cause="node_failure")}, [])
+
+
+def test_resource_failure_before_the_loss_of_its_node_stays_the_cause() -> None:
+    cluster, recorder = watched()
+    cluster.status("h", states="failed")
+    recorder.update(cluster.view, [keys.group_status_key(2, "h")], 15.0)
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 22.0)
+    assert recorder.open == {"h": Interruption(since_s=15.0, cause="resource_failure")}
+
+
+def test_move_that_has_ended_is_not_the_cause_of_a_later_interruption() -> None:
+    cluster, recorder = watched()
+    cluster.assigned(2, "g", number=2, cause="moved")
+    recorder.update(cluster.view, [keys.ASSIGNMENT + "g"], 20.0)
+    for state, at_s in (("online", 21.0), ("offline", 90.0)):
+        cluster.status(states=state)
+        recorder.update(cluster.view, [keys.group_status_key(2, "g")], at_s)
+    assert recorder.ended == [EndedInterruption("g", Interruption(since_s=20.0, cause="planned_move"), 21.0)]
+    assert recorder.open == {"g": Interruption(since_s=90.0, cause="other")}

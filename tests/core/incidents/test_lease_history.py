@@ -104,6 +104,21 @@ def test_daemon_that_has_not_read_the_cluster_database_yet_names_all_silent_node
     assert found.startswith("no heartbeat of node 1 and node 3 arrived for 1.3 s, and its daemon requested no renewal")
 
 
+def test_daemon_that_starts_after_the_expiry_names_its_restart() -> None:
+    """A hung daemon is killed before the lease expires. Its successor gave no cause at all."""
+    heard = tuple(
+        PeerObservation(Peer(node, f"{node}.a"), 1, up=True, acting=False, silent=True, at=LAPSED_AT + at_s)
+        for node, at_s in ((1, -1.3), (3, 0.1))
+    )
+    report = dataclasses.replace(REPORT, now=LAPSED_AT + 0.5, lapsed_at=LAPSED_AT, heard=heard)
+    expiry = LeaseHistory(2, ClusterView()).add_report(report, report.now, 200.5, LEASE_S)
+    assert expiry is not None
+    found = describe_lease_expiry(Cluster().view, 2, expiry)
+    assert (expiry.at_s, found) == (200.0, "no heartbeat of n1 arrived for 1.3 s, and its daemon restarted")
+    renewed = dataclasses.replace(report, lease_until=LAPSED_AT + 1.5)
+    assert LeaseHistory(2, ClusterView()).add_report(renewed, report.now, 200.5, LEASE_S) is None
+
+
 def test_long_lease_is_measured_as_a_whole() -> None:
     failures = ((11.7 - number / 20, None) for number in range(230))
     assert cause(2, (1,), *failures, lease_s=12.0, hung_s=0.9).endswith("did not respond for 11.7 s")

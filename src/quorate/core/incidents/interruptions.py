@@ -33,6 +33,8 @@ from quorate.model.resources.workload import (
 )
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
+OWNER_REPORTED_CAUSES: Final = frozenset({"other", "planned_move", "resource_failure"})
+"""The causes that a node can seem to have if it reports its killed groups before it is declared down."""
 REQUESTED_START_GRACE_S: Final = 60.0
 SAME_OUTAGE_WINDOW_S: Final = 30.0
 INTERRUPTION_RETENTION_S: Final = 300.0
@@ -67,6 +69,8 @@ class InterruptionRecorder:
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
+        self._worked_under: dict[str, int] = {}
+        """The number of the last assignment under which each group has worked. Its move is over."""
         self.gap: Interruption | None = None
         """The long period without a coordinator before this node took the role, if any. Node failures detected
         before `gap_counts_until_s` are attributed to it."""
@@ -158,6 +162,7 @@ class InterruptionRecorder:
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
             self._owners.pop(group, None)
+            self._worked_under.pop(group, None)
             self._requested.discard(group)
             return
         cause, owner = self._cause_and_owner(view, group, wall_s)
@@ -169,6 +174,9 @@ class InterruptionRecorder:
             self.ended.append(EndedInterruption(group, short, wall_s))  # the two times are from the owner's clock
         if known is not None and group in self._requested:
             known = self.open[group] = self._after_request(group, known, cause, wall_s)
+        if known is not None and known.cause in OWNER_REPORTED_CAUSES and cause == "node_failure":
+            lost = Interruption(since_s=self._failure_time(view, owner, wall_s), cause=cause)
+            known = self.open[group] = min(known, lost, key=lambda one: one.since_s)
         if (
             known is not None
             and cause is not None
@@ -196,6 +204,11 @@ class InterruptionRecorder:
             return cause, 0
         now = known.record.owner, known.record.incarnation
         previous, self._owners[group] = self._owners.get(group, now), now
+        if known.record.phase == "run" and view.owner_is_up(known.record):
+            if cause is None:
+                self._worked_under[group] = known.record.number
+            elif cause == "planned_move" and self._worked_under.get(group) == known.record.number:
+                cause = "other"
         if cause == "other" and known.record.cause == "node_lost" and previous != now:
             return "node_failure", previous[0]
         return cause, now[0]

@@ -38,7 +38,8 @@ class _Lapse(MutableState):
     """When the last heartbeat before the suspension arrived; 0.0 if another node was still reachable."""
     boots: frozenset[str]
     """The boot ids of the unreachable nodes. A node that comes back after a reboot was not partitioned."""
-    owned: tuple[str, ...]
+    owned: tuple[str, ...] | None
+    """The node's groups at the expiry; None if its daemon had not read the cluster database yet."""
     was_reached: bool = False
     """True if packets arrived although no heartbeats did. Clients were then served until the lease expired."""
     frozen: tuple[str, ...] = ()
@@ -72,8 +73,7 @@ class LeaseExpiryTracker:
         is_alone = bool(report.heard) and all(one.silent for one in report.heard)
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
-        has_lapsed = report.lease_until == report.lapsed_at > 0.0 and not report.keeps_running
-        if has_lapsed and (self._last is None or self._last.since != report.lapsed_at):
+        if has_lapsed(report) and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled = report.stalled_at >= report.lapsed_at
             is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)
             self._last = _Lapse(
@@ -81,7 +81,7 @@ class LeaseExpiryTracker:
                 since=report.lapsed_at,
                 last_heard_at=max(one.at for one in report.heard) if is_silence else 0.0,
                 boots=frozenset(one.boot_id for one in report.heard),
-                owned=self._owned_groups(report.incarnation),
+                owned=self._owned_groups(report.incarnation) if self._view.authority.members else None,
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
         last = self._last
@@ -132,6 +132,11 @@ class LeaseExpiryTracker:
     def _resumption(self, last: _Lapse, at_s: float) -> LeaseGapReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
         owned, frozen = last.owned, last.frozen
+        if owned is None:
+            lapsed_s, assignments = at_s - (last.resumed_at - last.since), self._view.assignments
+            owned = tuple(
+                one for one in self._owned_groups(last.incarnation) if assignments[one].record.at_s < lapsed_s
+            )
         if last.is_new_incarnation:
             frozen = ()
         else:  # a user may have moved or stopped a group meanwhile
@@ -172,6 +177,11 @@ class RegainedLeaseTracker:
         return (
             [] if seen is None else [(node, one) for node, one in sorted(found.items()) if seen.get(node) != one.at_s]
         )
+
+
+def has_lapsed(report: SentinelReport) -> bool:
+    """Return True if the node's lease has expired and was not renewed since, so that its groups do not run."""
+    return report.lease_until == report.lapsed_at > 0.0 and not report.keeps_running
 
 
 def suspension_downtime_s(resumption: LeaseGapReport) -> float:

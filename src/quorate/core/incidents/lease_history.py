@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorate.core.authority.messages import SentinelReport
-from quorate.core.incidents.lease_expiry import to_ms
+from quorate.core.incidents.lease_expiry import has_lapsed, to_ms
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue, MutableState
@@ -62,7 +62,9 @@ class LeaseHistory:
 
         `lease_s` is the length of this node's lease, which can differ from the cluster's setting.
         """
-        is_new = bool(self._reports) and report.lapsed_at not in {0.0, self._reports[-1][0].lapsed_at}
+        # A previous daemon cannot have stored an expiry that still lasts: it needs a lease for that.
+        is_known = self._reports[-1][0].lapsed_at == report.lapsed_at if self._reports else not has_lapsed(report)
+        is_new = bool(report.lapsed_at) and not is_known
         known = self._view.authority.coordinator
         self._reports.append((report, now))
         self._arrivals.append(_Arrival(report.now, now, known.record.node if known is not None else 0))
@@ -80,7 +82,8 @@ class LeaseHistory:
         coordinators = {one.coordinator for one in arrivals}  # the role can move during a lease
         needed = (coordinators | (authority.up().keys() if self._node in coordinators else set())) - {0, self._node}
         is_known = bool(authority.members)  # a daemon that has just started may not have read who is needed
-        silent = {node: at for node, at in _silent_nodes(report).items() if node in needed or not is_known}
+        missed = ((node, at) for node, at in _silent_nodes(report).items() if at < ended_at)
+        silent = {node: at for node, at in missed if node in needed or not is_known}
         late = (one for one in arrivals if min(one.received_at, ended_at) - one.made_at >= LATE_FRACTION * lease_s)
         renewals = [one for one in self._renewals if began_at <= one.sent_at < ended_at]
         # A renewal counts from its request, so the one with which the last lease began may have been the slow one.
@@ -96,6 +99,7 @@ class LeaseHistory:
             sentinel_delay_ms=to_ms(report.stalled_s) if report.stalled_at > began_at else 0,
             daemon_delay_ms=to_ms(max((one.received_at - one.made_at for one in late), default=0.0)),
             store_wait_ms=to_ms(wait_s),
+            has_daemon_restarted=len(self._reports) == 1,
             was_refused=wait_s < PROMPT_RESPONSE_S and (must_leave or has_response),
         )
 
@@ -132,7 +136,9 @@ def describe_lease_expiry(view: ClusterView, node: int, expiry: LeaseExpiry) -> 
     """Return what was late when the lease of a node expired, as the end of a sentence after "because"."""
     if expiry.sentinel_delay_ms:
         return f"its sentinel did not run for {_seconds(expiry.sentinel_delay_ms)}"
-    if expiry.daemon_delay_ms:
+    if expiry.has_daemon_restarted:
+        renewal = "its daemon restarted"
+    elif expiry.daemon_delay_ms:
         renewal = f"its daemon was {_seconds(expiry.daemon_delay_ms)} late"
     elif expiry.was_refused:
         renewal = "the cluster database listed it as suspected or down"

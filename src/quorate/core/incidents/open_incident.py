@@ -204,6 +204,7 @@ class OpenIncident:
         last_s = max((one.done_s or now_s for one in affected_groups), default=self.settled_s or now_s)
         return Incident(
             id=self.id,
+            other_ids=tuple(sorted(self.revisions - {self.id})),
             cause=self.cause,
             nodes=self._nodes(),
             summary=self._summary(view),

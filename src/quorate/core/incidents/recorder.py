@@ -77,8 +77,6 @@ class IncidentRecorder:
         self.ended: dict[str, Incident] = {}
         """Incidents that have ended but are not in the store yet, by id."""
         self._open: dict[str, OpenIncident] = {}
-        self._revisions: dict[str, set[str]] = {}
-        """The other ids that each ended incident can have in the store."""
         self._members: dict[int, MemberRecord] = {}
         self._suspected: dict[int, ObservedSuspicion] = {}
         self._failing: dict[str, tuple[float, str, str]] = {}
@@ -117,7 +115,9 @@ class IncidentRecorder:
         for node, resumption in resumptions:
             if not resumption.is_new_incarnation:
                 self._add_resumption(view, node, resumption, now_s)
-        for node in sorted(nodes):
+        leader = view.authority.coordinator.record.node if view.authority.coordinator is not None else 0
+        # If the coordinator has formed the cluster again, the other lost nodes belong to its incident.
+        for node in sorted(nodes, key=lambda node: (node != leader, node)):
             self._check_member(view, node, now_s, wall_s)
         for node, resumption in resumptions:
             if resumption.is_new_incarnation:
@@ -134,9 +134,9 @@ class IncidentRecorder:
                 known.unsettled_groups if not kept or nodes or resumptions else known.unsettled_groups & groups,
             )
         self._cache_assignments(view, view.assignments.keys() | self._owned.keys() if kept is None else groups)
-        for own in list(self.ended):
-            if not view.incidents.keys().isdisjoint({own, *self._revisions[own]}):
-                del self.ended[own], self._revisions[own]
+        if self.ended:
+            stored = {own for known in view.incidents.values() for own in known.record.all_ids}
+            self.ended = {own: one for own, one in self.ended.items() if stored.isdisjoint(one.all_ids)}
 
     def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
@@ -351,8 +351,10 @@ class IncidentRecorder:
 
         One revision can open several incidents, for example if an owner reports several failed groups at once.
         """
-        ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(self._open) + len(self.ended) + 3)))
-        return next(own for own in ids if own not in self._open and own not in self.ended)
+        used = {own for known in self._open.values() for own in (known.id, *known.revisions)}
+        used |= {own for one in self.ended.values() for own in one.all_ids}
+        ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(used) + 2)))
+        return next(own for own in ids if own not in used)
 
     def _add_preempted_group(self, view: ClusterView, group: str, now_s: float) -> None:
         assigned, before = view.assignments.get(group), self._owned.get(group)
@@ -390,10 +392,9 @@ class IncidentRecorder:
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
-        self.ended[known.id], self._revisions[known.id] = known.record(view, now_s, wall_s), known.revisions
+        self.ended[known.id] = known.record(view, now_s, wall_s)
         while len(self.ended) > MAX_UNWRITTEN_INCIDENTS:
-            oldest = next(iter(self.ended))
-            del self.ended[oldest], self._revisions[oldest]
+            del self.ended[next(iter(self.ended))]
 
 
 def _new_coordinator_wait_s(view: ClusterView) -> float:

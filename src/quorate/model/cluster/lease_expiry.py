@@ -62,6 +62,8 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     """The longest time until the daemon read a report of the sentinel; 0 if that was too short to matter."""
     store_wait_ms: int = 0
     """The longest time for which the daemon waited for the cluster database; 0 if it requested no renewal."""
+    has_daemon_restarted: bool = False
+    """True if the daemon has started after the expiry. The measurements of the previous one are lost."""
     was_refused: bool = False
     """True if the member record of this node forbade a renewal, because the node was suspected or down."""
 

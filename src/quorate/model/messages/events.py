@@ -209,7 +209,7 @@ TIMELINE_ENTRIES: Final[Messages] = {
         "cannot run group {group} either", cause="A resource of the group failed on the next owner, too."
     ),
     "failover_suspended": Message(
-        "cannot be declared down, because failover is suspended",
+        "cannot be declared down, because failover is suspended by expulsion_limit or a maintenance",
         cause="As many nodes as `expulsion_limit` allows had failed before, or the groups kept running during a "
         "maintenance of the cluster.",
     ),

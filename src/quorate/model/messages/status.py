@@ -288,7 +288,7 @@ PROBLEMS: Final[Messages] = {
     "note_length": Message(
         "a note has 1 to {maximum} characters, but this one has {length}",
         cause="The notes about an incident are stored in the cluster database.",
-        remedy="write a shorter note, or several notes",
+        remedy="write a note that is not empty; divide a long text into several notes",
     ),
     "strict_source_check": Message(
         "rp_filter is 1 on {nodes}, so a change of the network can stall the cluster database",

@@ -81,6 +81,8 @@ class Incident(Value, frozen=True, kw_only=True):
 
     id: str
     """The store revision at which the incident began. A second one at the same revision is `REVISION.2`, and so on."""
+    other_ids: tuple[str, ...] = ()
+    """The ids under which other nodes may know this incident, or a part of it."""
     cause: IncidentCause
     nodes: tuple[int, ...]
     """The numbers of the nodes that failed or lost their leases, or on which the resource failed."""
@@ -99,6 +101,11 @@ class Incident(Value, frozen=True, kw_only=True):
     recorded_by: int = 0
     notes: tuple[IncidentNote, ...] = ()
     """Operators' notes, the oldest first."""
+
+    @property
+    def all_ids(self) -> tuple[str, ...]:
+        """The id and the other ids. Incidents that share one of them are the same event."""
+        return self.id, *self.other_ids
 
     @property
     def has_recovered(self) -> bool:
