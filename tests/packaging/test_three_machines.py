@@ -169,8 +169,8 @@ def test_python_of_the_package_has_the_cas_and_time_zones_of_the_machine(lab: La
 
 def test_service_moves_and_drains_as_the_tutorial_says(lab: Lab) -> None:
     (moves,) = commands("docs/howto/three-machines.md", "6. ")
-    follow(lab, 3, moves)
-    assert owner(lab, 3) != 2
+    assert "web: moved" in follow(lab, 3, moves)
+    assert owner(lab, 3) != 3
     until_clients_are_served(lab)
 
 
