@@ -121,7 +121,7 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(cluste
         until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
         assert "1 group was suspended" in "".join(text for own, text in incidents(cluster).items() if own not in known)
         timeline = listed(cluster, "node1", "timeline", "incident", "show")
-        assert any(one["node"] == PREFERRED_NODE and one["what"].endswith("daemon restarted") for one in timeline)
+        assert any(one["node"] == PREFERRED_NODE and "restart of its daemon" in one["what"] for one in timeline)
 
 
 @contextlib.contextmanager

@@ -299,7 +299,7 @@ class ResourceType(ABC):
     async def prepare(self) -> None:
         """Do harmless work in advance that would speed up a later `online` on this node.
 
-        Quorate calls `prepare` only if the resource was online on the previous owner. Its errors are only logged.
+        Errors from `prepare` are only logged.
         """
         return
 

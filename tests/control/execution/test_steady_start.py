@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Literal
 
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
@@ -94,12 +95,16 @@ async def test_address_or_long_running_program_is_reported_online_immediately(
     assert now_s() - began_s < STABILITY_PERIOD_S / 2
 
 
-async def test_program_on_a_node_that_falls_silent_is_not_online(world: NodeInMemory) -> None:
+@pytest.mark.parametrize("state", ["up", "down"])
+async def test_program_on_a_node_that_falls_silent_is_not_online(
+    world: NodeInMemory, state: Literal["up", "down"]
+) -> None:
     """The new owner lost power a second after a move, and the command reported success."""
     group = await should_be_online(world)
     await comes_online(world, world.now_s)
     waiting = asyncio.create_task(wait_until_stable(world, {group}, wait.until_group_online(group), 30))
     await asyncio.sleep(STABILITY_PERIOD_S / 2)
-    suspicion = SuspicionRecord(id="s", author=2, epoch=1)
-    await world.put((keys.member_key(1), replace(world.view.authority.members[1].record, suspicion=suspicion)))
+    suspicion = SuspicionRecord(id="s", author=2, epoch=1) if state == "up" else None
+    silent = replace(world.view.authority.members[1].record, state=state, suspicion=suspicion)
+    await world.put((keys.member_key(1), silent))
     assert await waiting == "pending"

@@ -111,10 +111,14 @@ def test_daemon_that_starts_after_the_expiry_names_its_restart() -> None:
         for node, at_s in ((1, -1.3), (3, 0.1))
     )
     report = dataclasses.replace(REPORT, now=LAPSED_AT + 0.5, lapsed_at=LAPSED_AT, heard=heard)
+    report = dataclasses.replace(report, stalled_at=LAPSED_AT + 0.4, stalled_s=0.3)  # too late to be the cause
     expiry = LeaseHistory(2, ClusterView()).add_report(report, report.now, 200.5, LEASE_S)
     assert expiry is not None
     found = describe_lease_expiry(Cluster().view, 2, expiry)
-    assert (expiry.at_s, found) == (200.0, "no heartbeat of n1 arrived for 1.3 s, and its daemon restarted")
+    assert expiry.at_s == 200.0
+    assert (
+        found == "no heartbeat of n1 arrived for 1.3 s, and the rest of the cause was lost in a restart of its daemon"
+    )
     renewed = dataclasses.replace(report, lease_until=LAPSED_AT + 1.5)
     assert LeaseHistory(2, ClusterView()).add_report(renewed, report.now, 200.5, LEASE_S) is None
 

@@ -183,6 +183,7 @@ async def test_elections_that_fail_from_packet_loss_do_not_lengthen_the_timeout(
     """After 20 s with a loss of 35 %, the next takeover took 17 s, and the healthy nodes lost their leases."""
     node.context.cache_updated_at, node.tick_s = -math.inf, 2.0
     node.paths = [PathState(2, name, lost < 64, 0, 100, 64, lost) for name, lost in zip("ab", missing, strict=True)]
+    node.paths.append(PathState(4, "a", True, 0, 100, 64, 22))  # this node has no vote
     with node.member_runs_with(270):
         assert await node.restarts_after(4) == restarts
 

@@ -13,9 +13,10 @@ from quorate.control.execution.group_state import get_group_assignment, resource
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
 from quorate.core.explain.health_check import health_check_result, health_check_warnings
+from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
-from quorate.model.resources.workload import ResourceSpec
+from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 STABILITY_PERIOD_S = 2.0
 """How long a newly started program is monitored, in seconds.
@@ -41,13 +42,13 @@ async def wait_until_stable(
 
     `started` has the ids of the groups or resources that were started. If a program exits early, wait for its restart.
     Also wait for the health checks of critical resources to pass, except checks that have never passed before.
-    The last report of a suspected owner does not count.
+    The last report of a suspected or lost owner does not count.
     """
 
     def is_ready(view: ClusterView) -> WaitOutcome:
         outcome = condition(view)
         awaited = (spec.critical and resource_status(view, spec).awaits_check for spec in _members(view, started))
-        return "pending" if outcome == "done" and (any(awaited) or _has_suspected_owner(view, started)) else outcome
+        return "pending" if outcome == "done" and (any(awaited) or _has_silent_owner(view, started)) else outcome
 
     clock = asyncio.get_running_loop()
     end_s = clock.time() + timeout_s
@@ -59,7 +60,7 @@ async def wait_until_stable(
 
         def check(view: ClusterView, same: RecentStarts = starts) -> WaitOutcome:
             still_runs = condition(view) == "done" and same.items() <= _recent_starts(context, view, started).items()
-            return "pending" if still_runs and not _has_suspected_owner(view, started) else "failed"
+            return "pending" if still_runs and not _has_silent_owner(view, started) else "failed"
 
         left_s = end_s - clock.time()
         if await wait_for(context, check, min(STABILITY_PERIOD_S, left_s)) == "pending":
@@ -102,10 +103,15 @@ def _members(view: ClusterView, groups_or_resources: Iterable[str]) -> Iterator[
             yield from view.resources_of.get(own, {}).values()
 
 
-def _has_suspected_owner(view: ClusterView, started: set[str]) -> bool:
-    suspected = {node for node, known in view.authority.up().items() if known.record.suspicion is not None}
-    assignments = (get_group_assignment(view, spec.group) for spec in _members(view, started))
-    return bool(suspected) and any(one is not None and one.owner in suspected for one in assignments)
+def _has_silent_owner(view: ClusterView, started: set[str]) -> bool:
+    """Return True if the owner of a resource that should be online is suspected or down. Instances do not count."""
+    wanted = {spec.group for spec in _members(view, started) if should_be_online(spec, view.intent(spec.group))}
+    assignments = (get_group_assignment(view, group) for group in wanted if not is_clone_instance(group))
+    return any(
+        not view.owner_is_up(one) or view.authority.members[one.owner].record.suspicion is not None
+        for one in assignments
+        if one is not None
+    )
 
 
 def _recent_starts(context: Context, view: ClusterView, started: set[str]) -> RecentStarts:

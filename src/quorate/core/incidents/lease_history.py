@@ -91,12 +91,13 @@ class LeaseHistory:
         wait_s, me = _longest_wait_s((*earlier, *renewals), ended_at), authority.members.get(self._node)
         must_leave = me is not None and me.record.suspicion is not None and me.record.suspicion.must_leave
         has_response = any((one.response_at or ended_at) < ended_at - PROMPT_RESPONSE_S for one in renewals)
+        has_stalled = report.stalled_at > began_at and report.stalled_at - report.stalled_s < ended_at
         return LeaseExpiry(
             at_s=round(at_s, 3),
             coordinator=arrivals[-1].coordinator if needed else 0,
             silent_nodes=tuple(sorted(silent)),
             silent_ms=to_ms(ended_at - max(silent.values())) if silent else 0,
-            sentinel_delay_ms=to_ms(report.stalled_s) if report.stalled_at > began_at else 0,
+            sentinel_delay_ms=to_ms(report.stalled_s) if has_stalled else 0,
             daemon_delay_ms=to_ms(max((one.received_at - one.made_at for one in late), default=0.0)),
             store_wait_ms=to_ms(wait_s),
             has_daemon_restarted=len(self._reports) == 1,
@@ -137,7 +138,7 @@ def describe_lease_expiry(view: ClusterView, node: int, expiry: LeaseExpiry) -> 
     if expiry.sentinel_delay_ms:
         return f"its sentinel did not run for {_seconds(expiry.sentinel_delay_ms)}"
     if expiry.has_daemon_restarted:
-        renewal = "its daemon restarted"
+        renewal = "the rest of the cause was lost in a restart of its daemon"
     elif expiry.daemon_delay_ms:
         renewal = f"its daemon was {_seconds(expiry.daemon_delay_ms)} late"
     elif expiry.was_refused:

@@ -136,7 +136,8 @@ class MemberTimingsTask:
 
     async def _do_elections_fail(self) -> bool:
         context = self._context
-        if has_lossy_peer(self._paths()):
+        voters = {spec.node for spec in context.nodes() if spec.votes}
+        if has_lossy_peer(path for path in self._paths() if path.node in voters):
             # Packet loss defeats elections, too. A long timeout would only delay the next takeover.
             self._elections = ElectionMonitor()
         elif (

@@ -23,6 +23,7 @@ from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.records import CommitResult, KeyAbsent, KeyUnchanged, KeyValue, Put, StorePosition, WatchEvent
 from quorate.model.resources.maintenance import ResourceMaintenance
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import (
     Assignment,
@@ -38,6 +39,8 @@ from quorate.model.resources.workload import (
 from quorate.node.daemon.decisions.group_owner import TRANSIENT_STATUS_DELAY_S
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.daemon.decisions.outputs import HostCommand, Output, PrepareResources, ReplicaCommand, StoreRequest
+
+ADDRESS = ResourceSpec(id="a", name="a", type="ip_address", group="g")
 
 
 def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonStateMachine:
@@ -356,16 +359,27 @@ def test_start_delay_holds_on_an_owner_whose_clock_is_ahead() -> None:
         assert any(isinstance(one, BringOnline) for one in commands) == starts
 
 
-@pytest.mark.parametrize(("state", "prepared"), [("online", ["r"]), ("failed", []), ("starting", [])])
-def test_next_owner_prepares_only_resources_that_are_online(state: ResourceState, prepared: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("state", "started_with", "prepared"),
+    [
+        ("online", settings_digest(ADDRESS), ["a", "r"]),
+        ("online", "another address", ["r"]),
+        ("failed", "", ["r"]),
+        ("starting", settings_digest(ADDRESS), ["r"]),
+    ],
+)
+def test_next_owner_probes_an_address_early_only_if_the_owner_has_it(
+    state: ResourceState, started_with: str, prepared: list[str]
+) -> None:
     """An address that had failed as a duplicate was announced after each move, and cut off its real owner."""
     loop = owner_of_a_group()
-    status = GroupStatus(group="g", incarnation="1.a", number=5, resources={"r": ResourceStatus(state=state)})
+    statuses = dict.fromkeys("ar", ResourceStatus(state=state, started_with=started_with))
     written = {
-        keys.group_status_key(1, "g"): status,
+        f"{keys.SPEC_RESOURCE}a": ADDRESS,
+        keys.group_status_key(1, "g"): GroupStatus(group="g", incarnation="1.a", number=5, resources=statuses),
         f"{keys.ASSIGNMENT}g": Assignment(group="g", owner=1, incarnation="1.a", number=6, phase="stop", to=2),
     }
     loop.on_watch(StorePosition(1, 31), [WatchEvent(key, encode(value), 31) for key, value in written.items()])
     loop.step(1.0)
     hints = (one for one in loop.take_outputs() if isinstance(one, PrepareResources))
-    assert [spec.id for hint in hints for spec in hint.specs] == prepared
+    assert sorted(spec.id for hint in hints for spec in hint.specs) == prepared

@@ -28,6 +28,7 @@ from quorate.core.view.dirty_groups import DirtyGroups
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.workload import (
     CORE_GROUP_ID,
     EMPTY_RESOURCE_FLAGS,
@@ -37,6 +38,7 @@ from quorate.model.resources.workload import (
     ResourceFlags,
     ResourceSpec,
     ResourceState,
+    ResourceStatus,
     should_be_online,
     should_group_be_online,
 )
@@ -324,7 +326,6 @@ class LocalGroupManager:
         """Return a `PrepareResources` command if the group may soon start on this node, or else an empty list.
 
         A start is likely if the group is moving here, or if this node is the failover target of a suspected owner.
-        Only online resources are prepared: an address takes a response to its early probe for the previous owner's.
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
@@ -338,9 +339,9 @@ class LocalGroupManager:
             return []
         self._prepared[group] = trigger
         report = self._view.facts.get((known.record.owner, group))
-        online = {own for own, one in report.record.resources.items() if one.state == "online"} if report else set()
+        statuses = report.record.resources if report is not None else {}
         members = self._view.resources_of.get(group, {}).values()
-        return [PrepareResources(tuple(one for one in members if one.id in online))]
+        return [PrepareResources(tuple(one for one in members if _may_prepare(one, statuses.get(one.id))))]
 
     def _may_move_here(self, assignment: Assignment, group: str, *, suspected: bool) -> bool:
         if assignment.phase == "stop" and assignment.to == self.node:
@@ -398,3 +399,13 @@ class LocalGroupManager:
 
 def _same_but_intent(written: Versioned[GroupStatus] | None, status: GroupStatus) -> bool:
     return written is not None and replace(written.record, intent=status.intent) == status
+
+
+def _may_prepare(spec: ResourceSpec, status: ResourceStatus | None) -> bool:
+    """Return False for an address that the owner does not have (decision 0016).
+
+    A response to its early probe would be taken for the owner's, and the address of another machine would be announced.
+    """
+    if spec.type != "ip_address":
+        return True
+    return status is not None and status.state == "online" and status.started_with in {"", settings_digest(spec)}

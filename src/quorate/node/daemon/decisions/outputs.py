@@ -58,7 +58,7 @@ class ReplicaCommand(LocalValue):
 
 
 class PrepareResources(LocalValue):
-    """A hint that resources which are online on another node may soon start on this one."""
+    """A hint that resources may soon start on this node, so that they can prepare."""
 
     specs: tuple[ResourceSpec, ...]
 
