@@ -22,6 +22,7 @@ from quorate.model.records import (
     Guard,
     KeyAbsent,
     KeyUnchanged,
+    OldestKeys,
     Put,
     ValueEquals,
     WatchBatch,
@@ -111,6 +112,14 @@ async def test_read_returns_each_requested_key_once_and_in_order(world: World, p
     assert snapshot.get(prefix + "none") is None
     everything = await world.store.read(prefixes=[""])
     assert {prefix + "a", prefix + "cc"} <= {item.key for item in everything.items}
+
+
+async def test_oldest_keys_are_those_that_were_written_first(world: World, prefix: str) -> None:
+    names = ("x", "h/b", "h/d", "h/c", "h/a", "h/b")
+    written = {prefix + name: await put(world.store, prefix + name) for name in names}
+    found = await world.store.read_oldest(prefix + "h/", 2)
+    assert found == OldestKeys({key: written[key] for key in (prefix + "h/d", prefix + "h/c")}, total=4)
+    assert await world.store.read_oldest(prefix + "none/", 2) == OldestKeys({}, total=0)
 
 
 async def test_read_without_keys_returns_the_current_revision(world: World, prefix: str) -> None:

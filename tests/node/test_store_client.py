@@ -28,6 +28,7 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
+    OldestKeys,
     Put,
     StorePosition,
     StoreSnapshot,
@@ -184,6 +185,9 @@ class Raising:
         raise self._problem
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
+        raise self._problem
+
+    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
         raise self._problem
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:

@@ -90,6 +90,14 @@ class StoreSnapshot(LocalValue):
         return next((item for item in self.items if item.key == key), None)
 
 
+class OldestKeys(LocalValue):
+    """The keys under a prefix that were written first, and how many keys the prefix has in all."""
+
+    revisions: dict[str, int]
+    """The revision of each key's last write."""
+    total: int
+
+
 class CommitResult(LocalValue):
     """The result of an etcd transaction with guards (compares).
 

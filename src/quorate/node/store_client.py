@@ -26,6 +26,7 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
+    OldestKeys,
     Put,
     StoreSnapshot,
     ValueEquals,
@@ -70,6 +71,11 @@ class PrefixedStore:
         if len(snapshot.items) > THREAD_OFFLOAD_THRESHOLD_KEYS:
             return StoreSnapshot(snapshot.position, await in_thread(self._items, snapshot.items))
         return StoreSnapshot(snapshot.position, self._items(snapshot.items))
+
+    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
+        """Read the cluster's oldest keys under a prefix, as `Store.read_oldest` describes."""
+        found = await self._store.read_oldest(self._prefix + prefix, limit, timeout_s=timeout_s)
+        return OldestKeys({key.removeprefix(self._prefix): at for key, at in found.revisions.items()}, found.total)
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Write to the store if all guards hold, as `Store.commit` describes."""

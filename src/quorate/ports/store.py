@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from typing import Protocol
 
-from quorate.model.records import CommitResult, Guard, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, OldestKeys, StoreSnapshot, WatchBatch, Write
 
 
 class StoreError(Exception):
@@ -62,6 +62,10 @@ class Store(Protocol):
 
         Raises StoreUnavailable (also after `timeout_s`, because a read changes nothing) or StoreAlarm.
         """
+        ...
+
+    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
+        """Return the `limit` keys under `prefix` whose last write is the oldest, without values. Raises like `read`."""
         ...
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:

@@ -16,7 +16,7 @@ from enum import Enum
 
 from fakes.store_engine import MemoryEngine
 from quorate.model.base import LocalValue
-from quorate.model.records import CommitResult, Guard, Put, StorePosition, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, OldestKeys, Put, StorePosition, StoreSnapshot, WatchBatch, Write
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
 
 __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Script"]
@@ -184,6 +184,12 @@ class MemoryClient:
             raise StoreUnavailable("no response in time")
         await asyncio.sleep(0)  # other tasks may run between execution and response, as with a real store
         return snapshot
+
+    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
+        """See `Store.read_oldest`."""
+        snapshot = await self.read(prefixes=(prefix,), timeout_s=timeout_s)
+        items = sorted(snapshot.items, key=lambda item: item.mod_revision)
+        return OldestKeys({item.key: item.mod_revision for item in items[:limit]}, len(items))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`."""

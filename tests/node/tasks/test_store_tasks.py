@@ -30,7 +30,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.problems import Refused
-from quorate.model.records import CommitResult, Guard, StoreSnapshot, Write
+from quorate.model.records import CommitResult, Guard, OldestKeys, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks.database.backups import BackupTask
 from quorate.node.tasks.database.retention import RetentionTask
@@ -87,6 +87,18 @@ async def test_old_changes_are_removed_from_the_history_with_their_previous_valu
     assert world.engine.engine.revision == before, "nothing is left to forget"
 
 
+@pytest.mark.parametrize("page_size", [1, 4, 7, 500])
+async def test_history_keeps_its_number_of_changes_with_any_page_size(world: NodeInMemory, page_size: int) -> None:
+    await set_cluster(world, history_keep_number=100)
+    for number in range(111):
+        await set_cluster(world, quarantine_threshold=number % 2 + 10)
+    newest = (await list_history(world, UNPAGINATED_REQUEST, "")).changes[:100]
+    world.now_s += 3600
+    await RetentionTask(context_of(world), page_size).check()
+    left = await list_history(world, UNPAGINATED_REQUEST, "")
+    assert (left.total, left.changes[-1].revision) == (100, newest[-1].revision)
+
+
 async def test_only_the_present_coordinator_removes_old_history(world: NodeInMemory) -> None:
     await set_cluster(world, quarantine_threshold=9)
     world.now_s += 400 * SECONDS_PER_DAY
@@ -96,10 +108,8 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
     class Late:
         """The store, in which another node becomes coordinator after the first read."""
 
-        async def read(
-            self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1
-        ) -> StoreSnapshot:
-            found = await world.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
+        async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1) -> OldestKeys:
+            found = await world.store.read_oldest(prefix, limit, timeout_s=timeout_s)
             await world.put(("coordinator", CoordinatorRecord(node=2, epoch=2)))
             return found
 

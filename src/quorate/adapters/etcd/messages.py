@@ -6,7 +6,7 @@ omitted.
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from quorate.adapters.etcd.protobuf import Message
 
@@ -50,13 +50,24 @@ class RangeRequest(Message, frozen=True):
     """The revision at which the range is read. 0 means now."""
     serializable: Annotated[bool, 7] = False
     """True for a serializable read: served locally, possibly stale, and without quorum."""
+    limit: Annotated[int, 3] = 0
+    """The maximum number of keys in the response; 0 means all."""
+    sort_order: Annotated[int, 5] = 0
+    sort_target: Annotated[int, 6] = 0
+    keys_only: Annotated[bool, 8] = False
+
+
+SORT_ASCENDING: Final = 1
+SORT_BY_MOD_REVISION: Final = 3
 
 
 class RangeResponse(Message, frozen=True):
-    """The keys of a range, sorted by name."""
+    """The keys of a range, by default sorted by name."""
 
     header: Annotated[ResponseHeader, 1] = ResponseHeader()
     kvs: Annotated[tuple[StoredKey, ...], 2] = ()
+    count: Annotated[int, 4] = 0
+    """The number of keys in the range, regardless of the limit."""
 
 
 class PutRequest(Message, frozen=True):

@@ -17,6 +17,8 @@ from contextlib import aclosing
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError, Refused
 from quorate.adapters.etcd.messages import (
+    SORT_ASCENDING,
+    SORT_BY_MOD_REVISION,
     Compare,
     DeleteRangeRequest,
     PutRequest,
@@ -32,6 +34,7 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
+    OldestKeys,
     Put,
     StorePosition,
     StoreSnapshot,
@@ -89,18 +92,7 @@ class EtcdStore:
         self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
     ) -> StoreSnapshot:
         """Read keys and prefixes at one revision, linearizably (see `Store.read`)."""
-        request = TxnRequest(
-            success=(*(_read_key(key) for key in keys), *(_read_prefix(prefix) for prefix in prefixes)),
-            failure=(_NEVER_WRITTEN,),
-        )
-        try:
-            # Large responses are slow, so a longer timeout also gives each attempt more time.
-            attempt_s = READ_ATTEMPT_TIMEOUT_RATIO * timeout_s
-            txn_response = await self._etcd_client.txn(
-                request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s
-            )
-        except EtcdError as error:
-            raise _store_error(error, default_error=StoreUnavailable) from error
+        txn_response = await self._read((*map(_read_key, keys), *map(_read_prefix, prefixes)), timeout_s)
         position = self._position_of(txn_response)
         if (
             sum(len(part.response_range.kvs) for part in txn_response.responses if part.response_range)
@@ -108,6 +100,29 @@ class EtcdStore:
         ):
             return StoreSnapshot(position, await in_thread(_items, txn_response))
         return StoreSnapshot(position, _items(txn_response))
+
+    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
+        """Read the keys under a prefix whose last write is the oldest (see `Store.read_oldest`)."""
+        request = RangeRequest(
+            encode_key(prefix),
+            range_end(prefix),
+            limit=limit,
+            sort_order=SORT_ASCENDING,
+            sort_target=SORT_BY_MOD_REVISION,
+            keys_only=True,
+        )
+        txn_response = await self._read((RequestOp(request_range=request),), timeout_s)
+        total = sum(part.response_range.count for part in txn_response.responses if part.response_range)
+        return OldestKeys({item.key: item.mod_revision for item in _items(txn_response)}, total)
+
+    async def _read(self, ranges: tuple[RequestOp, ...], timeout_s: float) -> TxnResponse:
+        request = TxnRequest(success=ranges, failure=(_NEVER_WRITTEN,))
+        try:
+            # Large responses are slow, so a longer timeout also gives each attempt more time.
+            attempt_s = READ_ATTEMPT_TIMEOUT_RATIO * timeout_s
+            return await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s)
+        except EtcdError as error:
+            raise _store_error(error, default_error=StoreUnavailable) from error
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Apply `writes` atomically if all `guards` hold, as one etcd transaction (see `Store.commit`).

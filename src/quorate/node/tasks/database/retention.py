@@ -7,6 +7,7 @@ deletes. Each transaction also records how far the audit history has been pruned
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import Final
 
 from quorate.core.housekeeping.history_retention import HistoryRecordRef, records_to_delete, tokens_to_delete
@@ -25,6 +26,8 @@ BUSY_CHECK_INTERVAL_S: Final = 60.0
 BUSY_REVISIONS: Final = 1000
 """After so many writes, the next check does not wait for the hour. A script can fill the history in minutes."""
 STORE_READ_TIMEOUT_S: Final = 15.0
+PAGE_SIZE: Final = 1600
+"""How many keys of audit records are read at once. Reading the whole history would fragment the daemon's heap."""
 DELETE_BATCH_SIZE: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
 
@@ -32,8 +35,8 @@ DELETE_BATCH_SIZE: Final = 400
 class RetentionTask:
     """Deletes old history and used tokens from the store while this node is the coordinator."""
 
-    def __init__(self, context: NodeContext) -> None:
-        self._context = context
+    def __init__(self, context: NodeContext, page_size: int = PAGE_SIZE) -> None:
+        self._context, self._page_size = context, page_size
         self._view = context.view
         self._store = context.store
 
@@ -58,25 +61,26 @@ class RetentionTask:
         if known is None or coordinator is None or not self._context.leads():
             return
         guard, cluster = KeyUnchanged(keys.COORDINATOR, coordinator.revision), known.record
-        snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=STORE_READ_TIMEOUT_S)
-        deletable = records_to_delete(
-            (
-                HistoryRecordRef(item.key.removeprefix(keys.AUDIT), item.mod_revision)
-                for item in snapshot.items
-                if item.key.startswith(keys.AUDIT)
-            ),
-            self._context.wall_time_s(),
-            keep_days=cluster.history_keep_days,
-            keep_number=cluster.history_keep_number,
-        )
-        for first in range(0, len(deletable), DELETE_BATCH_SIZE):
-            part = deletable[first : first + DELETE_BATCH_SIZE]
-            writes: list[Write] = [
-                Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.CHANGE_VALUES)
-            ]
-            writes.append(Put(keys.HISTORY_PRUNE_POINT, encode(HistoryPrunePoint(revision=part[-1].revision))))
-            if not (await self._store.commit([guard], writes)).succeeded:
-                return
+        deleted, has_more = 0, True
+        while has_more:
+            oldest = await self._store.read_oldest(keys.AUDIT, self._page_size, timeout_s=STORE_READ_TIMEOUT_S)
+            unread = oldest.total - len(oldest.revisions)  # these are newer, so they are the first to be kept
+            deletable = records_to_delete(
+                (HistoryRecordRef(key.removeprefix(keys.AUDIT), at) for key, at in oldest.revisions.items()),
+                self._context.wall_time_s(),
+                keep_days=cluster.history_keep_days,
+                keep_number=max(0, cluster.history_keep_number - unread),
+            )
+            for first in range(0, len(deletable), DELETE_BATCH_SIZE):
+                part = deletable[first : first + DELETE_BATCH_SIZE]
+                writes: list[Write] = [
+                    Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.CHANGE_VALUES)
+                ]
+                writes.append(Put(keys.HISTORY_PRUNE_POINT, encode(HistoryPrunePoint(revision=part[-1].revision))))
+                if not (await self._store.commit([guard], writes)).succeeded:
+                    return
+            deleted, has_more = deleted + len(deletable), len(deletable) == self._page_size
+        snapshot = await self._store.read(prefixes=(keys.TOKEN,), timeout_s=STORE_READ_TIMEOUT_S)
         spent = tokens_to_delete(
             _tokens(snapshot),
             self._context.wall_time_s(),
@@ -85,19 +89,14 @@ class RetentionTask:
         )
         for first in range(0, len(spent), DELETE_BATCH_SIZE):
             await self._store.commit([guard], [Delete(key) for key in spent[first : first + DELETE_BATCH_SIZE]])
-        if deletable or spent:
-            log.info(
-                "history", detail=f"deleted: old history ({len(deletable)}), used or expired tokens ({len(spent)})"
-            )
+        if deleted or spent:
+            log.info("history", detail=f"deleted: old history ({deleted}), used or expired tokens ({len(spent)})")
 
 
 def _tokens(snapshot: StoreSnapshot) -> list[tuple[str, TokenRecord]]:
     """Return the tokens that can be decoded. Corrupt ones are skipped, and so stay in etcd for inspection."""
     found = []
     for item in snapshot.items:
-        if item.key.startswith(keys.TOKEN):
-            try:
-                found.append((item.key, decode(item.value, TokenRecord, item.key)))
-            except CorruptData:
-                continue
+        with contextlib.suppress(CorruptData):
+            found.append((item.key, decode(item.value, TokenRecord, item.key)))
     return found
