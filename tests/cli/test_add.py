@@ -242,6 +242,12 @@ def test_preview_says_if_a_disk_would_be_formatted(line: CommandLine) -> None:
     assert "would format" not in line.run(*words, "take_over_from=node1")
 
 
+def test_preview_says_that_a_unit_would_stop_on_other_nodes(line: CommandLine) -> None:
+    said = "Only the cluster could start nginx.service. It would stop on all nodes that do not run the group."
+    assert said in line.run("add", "a", "--unit", "nginx", "--dry-run")
+    assert "could start" not in line.run("add", "a", "--program", "/bin/sleep 9", "user=nobody", "--dry-run")
+
+
 def test_wrong_node_with_the_data_is_the_only_error_also_beside_another_disk(line: CommandLine) -> None:
     line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
     second = ("add", "b", "--disk", "/dev/b", "--replicated", "minor=1", "--mount-point", "/srv/b", "--no-start")

@@ -127,6 +127,20 @@ def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group
     assert advice.what == "node n2 heard no other node for 4.0 s (once in 30 days); a lease of 6 s would outlast that"
 
 
+@pytest.mark.parametrize(("stalled_at", "stalled_s", "outage_s"), [(11.5, 3.8, 3.9), (11.5, 1.0, 2.6), (5.0, 3.8, 2.6)])
+def test_outage_counts_from_the_start_of_the_stall_during_which_the_lease_expired(
+    stalled_at: float, stalled_s: float, outage_s: float
+) -> None:
+    cluster = with_groups()
+    lapses = LeaseExpiryTracker(2, cluster.view, int)
+    lapsed = replace(REPORT, now=11.5, lapsed_at=9.0, lease_until=9.0, stalled_at=stalled_at, stalled_s=stalled_s)
+    lapses.handle_report(lapsed, WALL_S + 11.5)
+    lapses.handle_report(replace(lapsed, now=11.6, lease_until=13.0), WALL_S + 11.6)
+    resumption = written(cluster, lapses, 11.6 + LEASE_REGAIN_REPORT_DELAY_S).resumption
+    assert resumption is not None
+    assert (suspension_downtime_s(resumption), resumption.silent_ms) == (outage_s, 0)
+
+
 def test_daemon_that_starts_after_the_expiry_still_reports_the_interrupted_groups() -> None:
     cluster = Cluster()
     cluster.view = ClusterView()

@@ -115,7 +115,9 @@ class Session:
         """Print a value as JSON with every field."""
         echo_json(to_builtins_with_defaults(value), indent=2)
 
-    def finish(self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "failed") -> NoReturn:
+    def finish(
+        self, changed: ChangeResponse, done: str, begun: str = "", *, failed: str = "the command has failed"
+    ) -> NoReturn:
         """Print the outcome of a change, and exit with the matching status.
 
         `done`, `begun` and `failed` are the messages for a completed, a merely accepted and a failed change.

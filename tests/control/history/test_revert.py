@@ -311,6 +311,18 @@ async def test_history_refuses_a_revision_that_it_no_longer_keeps(world: NodeInM
     assert caught.value.problems[0].code == "history_compacted"
 
 
+async def test_comparison_refuses_a_misspelt_object_instead_of_finding_no_differences(world: NodeInMemory) -> None:
+    empty = str(world.view.position.revision)
+    await make_group(world)
+    made = str(world.view.position.revision)
+    with pytest.raises(Refused) as caught:
+        await diff_revisions(world, empty, "", "wbe")
+    assert [problem.code for problem in caught.value.problems] == ["compared_object_unknown"]
+    assert (await diff_revisions(world, made, "", "web")).objects == ()
+    await run(world, lambda v, o: groups.delete_group(v, "web", o, with_resources=True))
+    assert (await diff_revisions(world, made, made, "web")).objects == (), "it was deleted later"
+
+
 def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
     edits = tuple(KeyEdit(key=f"spec/resource/{n}", after={"name": f"r{n}", "text": "x" * 100}) for n in range(1000))
     packed = pack_edits(edits)

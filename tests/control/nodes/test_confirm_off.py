@@ -11,6 +11,7 @@ from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.objects import show_node
+from quorate.control.queries.status import cluster_status
 from quorate.core.authority.failure_detection import FailureDetector
 from quorate.core.authority.messages import Peer, SentinelReport
 from quorate.core.authority.renewal import renew_lease_via_store
@@ -43,6 +44,17 @@ async def refused(world: NodeInMemory, command: Command) -> set[str]:
 async def suspect(world: NodeInMemory, node: int = 3, incarnation: str = "3.a") -> None:
     record = MemberRecord(node=node, state="up", incarnation=incarnation, suspicion=SUSPICION)
     await world.put((keys.member_key(node), record))
+
+
+async def test_status_names_a_suspected_node_until_it_is_declared_down(world: NodeInMemory) -> None:
+    def codes() -> list[str]:
+        return [one.code for one in cluster_status(world).problems if one.where == "node.node3"]
+
+    assert codes() == []
+    await suspect(world)
+    assert codes() == ["node_suspected"]
+    await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
+    assert codes() == ["node_not_up"]
 
 
 async def test_confirm_off_is_refused_with_all_reasons_if_the_node_is_not_suspected(world: NodeInMemory) -> None:

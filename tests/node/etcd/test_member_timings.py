@@ -199,7 +199,9 @@ async def test_member_keeps_its_timeout_beside_a_witness_or_only_one_voter(node:
 
 
 async def test_long_timeout_is_reported_and_ends_when_the_disk_has_been_fast_for_a_while(node: Node) -> None:
+    usual_bound_s = cluster_status(node.world).takeover_bound_s
     await node.members_report(10_000, 270, 270)
+    assert cluster_status(node.world).takeover_bound_s == usual_bound_s + 40
     assert [one.where for one in cluster_status(node.world).problems if one.code == "store_elections_slow"] == [
         "node.node1"
     ]

@@ -178,6 +178,11 @@ async def diff_revisions(context: Context, since: str, until: str, about: str) -
         one = diff_object(view, key, before.get(key), after.get(key))
         if one is not None and (not about or _is_named(names, one.name, key.rpartition("/")[2])):
             found.append(one)
+    if about and not found:
+        unchanged = (one for key, spec in after.items() if (one := diff_object(view, key, None, spec)))
+        if not any(_is_named(names, one.name, one.key.rpartition("/")[2]) for one in unchanged):
+            name = quote_name(about)
+            raise Refused([error("compared_object_unknown", where="object", name=name, since=first, until=last)])
     gaps = tuple(
         f"revision {change.revision}: the change was too large to keep its values (objects: {change.left_out})"
         for change in history.changes

@@ -84,7 +84,12 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.quorum_health import quorum_storage_problem, quorum_summary, quorum_vote_obstacle, voter_name
 from quorate.core.quorum.slow_disks import SLOW_DISK_ELECTION_MS
-from quorate.core.timings.member_timings import has_majority_without, has_slow_disk_timeout, outdated_members
+from quorate.core.timings.member_timings import (
+    has_majority_without,
+    has_slow_disk_timeout,
+    outdated_members,
+    slow_election_delay_s,
+)
 from quorate.core.timings.timing_advice import (
     lease_choices,
     max_takeover_delay_s,
@@ -127,7 +132,7 @@ def cluster_status(context: ReadContext, *, with_output: bool = False) -> Cluste
         profile=cluster.profile,
         coordinator=node_name(view, coordinator.record.node) if coordinator else "",
         epoch=view.authority.epoch,
-        takeover_bound_s=round(max_takeover_delay_s(view, timings), 3),
+        takeover_bound_s=round(max_takeover_delay_s(view, timings) + slow_election_delay_s(view), 3),
         heartbeat_ms=heartbeat_intervals[0].heartbeat_ms,
         suspicion_ms=heartbeat_intervals[0].suspicion_ms,
         heartbeat_intervals=heartbeat_intervals,
@@ -208,6 +213,10 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
+        elif view.authority.members[node].record.suspicion is not None:
+            name = node_name(view, node)
+            if all(one.where != f"node.{name}" for one in found):  # such a problem also says why it waits
+                found.append(warning("node_suspected", where=f"node.{name}", node=name))
     if store.further_losses == 0 and context.cache_age_s() < CACHE_STALE_AFTER_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))

@@ -40,6 +40,8 @@ class _Lapse(MutableState):
     """The boot ids of the unreachable nodes. A node that comes back after a reboot was not partitioned."""
     owned: tuple[str, ...] | None
     """The node's groups at the expiry; None if its daemon had not read the cluster database yet."""
+    stalled_since: float = 0.0
+    """The start of the stall during which the lease expired; 0.0 if the node ran at the expiry."""
     was_reached: bool = False
     """True if packets arrived although no heartbeats did. Clients were then served until the lease expired."""
     frozen: tuple[str, ...] = ()
@@ -74,7 +76,7 @@ class LeaseExpiryTracker:
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
         if has_lapsed(report) and (self._last is None or self._last.since != report.lapsed_at):
-            has_stalled = report.stalled_at >= report.lapsed_at
+            has_stalled, stalled_since = report.stalled_at >= report.lapsed_at, report.stalled_at - report.stalled_s
             is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)
             self._last = _Lapse(
                 incarnation=report.incarnation,
@@ -82,6 +84,7 @@ class LeaseExpiryTracker:
                 last_heard_at=max(one.at for one in report.heard) if is_silence else 0.0,
                 boots=frozenset(one.boot_id for one in report.heard),
                 owned=self._owned_groups(report.incarnation) if self._view.authority.members else None,
+                stalled_since=stalled_since if has_stalled and stalled_since < report.lapsed_at else 0.0,
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
         last = self._last
@@ -131,6 +134,7 @@ class LeaseExpiryTracker:
 
     def _resumption(self, last: _Lapse, at_s: float) -> LeaseGapReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
+        deaf_since = last.last_heard_at if was_silence and not last.was_reached else last.stalled_since
         owned, frozen = last.owned, last.frozen
         if owned is None:
             lapsed_s, assignments = at_s - (last.resumed_at - last.since), self._view.assignments
@@ -145,7 +149,7 @@ class LeaseExpiryTracker:
             at_s=round(at_s, 3),
             ago_ms=0,
             suspended_ms=to_ms(last.resumed_at - last.since),
-            since_heard_ms=to_ms(last.resumed_at - last.last_heard_at) if was_silence and not last.was_reached else 0,
+            since_heard_ms=to_ms(last.resumed_at - deaf_since) if deaf_since else 0,
             silent_ms=to_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
             frozen=tuple(group for group in owned if group in frozen),
             killed=tuple(group for group in owned if group not in frozen),

@@ -41,6 +41,12 @@ def has_slow_disk_timeout(view: ClusterView, node: int) -> bool:
     return status is not None and status.election_ms == SLOW_DISK_ELECTION_MS
 
 
+def slow_election_delay_s(view: ClusterView) -> float:
+    """Return the seconds that long election timeouts can add to a takeover: two elections, each of two timeouts."""
+    is_slow = any(has_slow_disk_timeout(view, node) for node in outdated_members(view))
+    return 4 * SLOW_DISK_ELECTION_MS / 1000 if is_slow else 0.0
+
+
 def has_majority_without(view: ClusterView, node: int) -> bool:
     """Return True if etcd would keep its quorum if the member on `node` stopped."""
     failing = {

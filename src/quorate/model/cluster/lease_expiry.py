@@ -25,7 +25,8 @@ class LeaseGapReport(Value, frozen=True, kw_only=True):
     suspended_ms: int
     """Time from lease expiry until the node resumed."""
     since_heard_ms: int = 0
-    """The time from the last heartbeat of another node until the node resumed; 0 if any packets still arrived."""
+    """The time from the last heartbeat of another node, or from the start of a stall, until the node resumed; 0 if the
+    node still received packets."""
     silent_ms: int = 0
     """How long the node received no heartbeats; 0 if they never stopped, or if no other node came back."""
     frozen: tuple[str, ...] = ()

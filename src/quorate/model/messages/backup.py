@@ -215,6 +215,12 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a change after revision {floor}. To keep more history in future, raise the cluster properties "
         "history_keep_days and history_keep_number",
     ),
+    "compared_object_unknown": Message(
+        "there was no object {name} at revision {since}, and none at revision {until}",
+        cause="The name is misspelt, or the object existed only at another time.",
+        remedy="see the names of the changed objects: quorate history list",
+        status=404,
+    ),
     "history_start_missing": Message(
         "the field 'since' is missing",
         cause="The request compares the configurations at two times, and the field 'since' names the earlier "

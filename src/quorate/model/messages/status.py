@@ -368,6 +368,12 @@ PROBLEMS: Final[Messages] = {
         "of Quorate is too old.",
         remedy="{steps:find the reason on the node: quorate status}",
     ),
+    "node_suspected": Message(
+        "{node!n} is suspected to have failed, but is not declared down yet",
+        cause="Its heartbeats are missing. Its groups start elsewhere only when its lease is certainly over.",
+        remedy="wait for the takeover, whose time `quorate status` shows. If it takes longer, and the machine is off: "
+        "quorate node confirm-off {node!q}",
+    ),
     "type_versions_differ": Message(
         "the nodes have different versions of the resource type {type}: {versions}",
         cause="The file or the package of the type was changed only on some nodes. During an upgrade, this is normal. "

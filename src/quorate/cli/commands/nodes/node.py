@@ -154,7 +154,7 @@ def drain(session: Session, name: str, target: str, force: bool) -> None:
       quorate node drain node2 --wait
     """
     changed = session.change(api.DRAIN_NODE(name, body=DrainRequest(target=target, force=force)))
-    session.finish(changed, "drained", "paused; its groups are moving away")
+    session.finish(changed, "drained", "paused; its groups are moving away", failed="paused, but the drain has failed")
 
 
 @node.command()

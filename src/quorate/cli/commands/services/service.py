@@ -33,6 +33,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import resolve_properties
+from quorate.model.resources.units import unit_name_of_type
 from quorate.output.instances import location_text
 from quorate.output.service_options import (
     main_resource,
@@ -161,6 +162,8 @@ def add(
         for disk in (one.properties for one in resources if one.name == REPLICATED_DISK_RESOURCE_NAME):
             if not disk.get("take_over_from"):
                 echo(f"The first start would format {disk['device']}, and copy it to the other node.")
+        for unit in filter(None, (unit_name_of_type(one.type) for one in resources)):
+            echo(f"Only the cluster could start {unit}. It would stop on all nodes that do not run the group.")
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
