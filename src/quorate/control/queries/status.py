@@ -213,10 +213,8 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
-        elif view.authority.members[node].record.suspicion is not None:
-            name = node_name(view, node)
-            if all(one.where != f"node.{name}" for one in found):  # such a problem also says why it waits
-                found.append(warning("node_suspected", where=f"node.{name}", node=name))
+        else:
+            found += _suspected_node_warnings(view, node, found)
     if store.further_losses == 0 and context.cache_age_s() < CACHE_STALE_AFTER_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
@@ -290,6 +288,14 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
                 warning("restart_pending", where=where, resource=name, group=group, nodes=nodes, changes=changes)
             )
     return found
+
+
+def _suspected_node_warnings(view: ClusterView, node: int, known: list[Problem]) -> list[Problem]:
+    """Warn if the member is suspected, unless a `known` problem of this node already says why its takeover waits."""
+    name = node_name(view, node)
+    if view.authority.members[node].record.suspicion is None or any(one.where == f"node.{name}" for one in known):
+        return []
+    return [warning("node_suspected", where=f"node.{name}", node=name)]
 
 
 def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[Problem]:
