@@ -22,8 +22,8 @@ from quorate.model.records import (
     Guard,
     KeyAbsent,
     KeyUnchanged,
-    OldestKeys,
     Put,
+    StorePage,
     ValueEquals,
     WatchBatch,
     WatchEvent,
@@ -114,12 +114,15 @@ async def test_read_returns_each_requested_key_once_and_in_order(world: World, p
     assert {prefix + "a", prefix + "cc"} <= {item.key for item in everything.items}
 
 
-async def test_oldest_keys_are_those_that_were_written_first(world: World, prefix: str) -> None:
-    names = ("x", "h/b", "h/d", "h/c", "h/a", "h/b")
-    written = {prefix + name: await put(world.store, prefix + name) for name in names}
-    found = await world.store.read_oldest(prefix + "h/", 2)
-    assert found == OldestKeys({key: written[key] for key in (prefix + "h/d", prefix + "h/c")}, total=4)
-    assert await world.store.read_oldest(prefix + "none/", 2) == OldestKeys({}, total=0)
+@pytest.mark.parametrize(("newest", "expected"), [(False, ("h/c", "h/d")), (True, ("h/a", "h/b"))])
+async def test_page_has_the_keys_that_were_written_first_or_last(
+    world: World, prefix: str, newest: bool, expected: tuple[str, ...]
+) -> None:
+    for name in ("x", "h/b", "h/d", "h/c", "h/a", "h/b", "y"):
+        await put(world.store, prefix + name)
+    items = (await world.store.read(keys=[prefix + name for name in expected])).items
+    assert await world.store.read_page(prefix + "h/", 2, newest=newest) == StorePage(items, total=4)
+    assert await world.store.read_page(prefix + "none/", 2, newest=newest) == StorePage((), total=0)
 
 
 async def test_read_without_keys_returns_the_current_revision(world: World, prefix: str) -> None:

@@ -28,8 +28,8 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
-    OldestKeys,
     Put,
+    StorePage,
     StorePosition,
     StoreSnapshot,
     ValueEquals,
@@ -187,7 +187,7 @@ class Raising:
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         raise self._problem
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
         raise self._problem
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:

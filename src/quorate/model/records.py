@@ -90,11 +90,10 @@ class StoreSnapshot(LocalValue):
         return next((item for item in self.items if item.key == key), None)
 
 
-class OldestKeys(LocalValue):
-    """The keys under a prefix that were written first, and how many keys the prefix has in all."""
+class StorePage(LocalValue):
+    """Some of the keys under a prefix, sorted by name, and how many keys the prefix has in all."""
 
-    revisions: dict[str, int]
-    """The revision of each key's last write."""
+    items: tuple[KeyValue, ...]
     total: int
 
 

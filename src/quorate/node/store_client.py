@@ -26,8 +26,8 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
-    OldestKeys,
     Put,
+    StorePage,
     StoreSnapshot,
     ValueEquals,
     WatchBatch,
@@ -72,10 +72,10 @@ class PrefixedStore:
             return StoreSnapshot(snapshot.position, await in_thread(self._items, snapshot.items))
         return StoreSnapshot(snapshot.position, self._items(snapshot.items))
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
-        """Read the cluster's oldest keys under a prefix, as `Store.read_oldest` describes."""
-        found = await self._store.read_oldest(self._prefix + prefix, limit, timeout_s=timeout_s)
-        return OldestKeys({key.removeprefix(self._prefix): at for key, at in found.revisions.items()}, found.total)
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
+        """Read a page of the cluster's keys, as `Store.read_page` describes."""
+        found = await self._store.read_page(self._prefix + prefix, limit, newest=newest, timeout_s=timeout_s)
+        return StorePage(self._items(found.items), found.total)
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Write to the store if all guards hold, as `Store.commit` describes."""

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from typing import Protocol
 
-from quorate.model.records import CommitResult, Guard, OldestKeys, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, StorePage, StoreSnapshot, WatchBatch, Write
 
 
 class StoreError(Exception):
@@ -64,8 +64,8 @@ class Store(Protocol):
         """
         ...
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
-        """Return the `limit` keys under `prefix` whose last write is the oldest, without values. Raises like `read`."""
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
+        """Read the `limit` keys under `prefix` whose last write is the oldest, or the `newest`. Raises like `read`."""
         ...
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:

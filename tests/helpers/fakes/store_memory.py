@@ -16,7 +16,7 @@ from enum import Enum
 
 from fakes.store_engine import MemoryEngine
 from quorate.model.base import LocalValue
-from quorate.model.records import CommitResult, Guard, OldestKeys, Put, StorePosition, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, Put, StorePage, StorePosition, StoreSnapshot, WatchBatch, Write
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
 
 __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Script"]
@@ -185,11 +185,11 @@ class MemoryClient:
         await asyncio.sleep(0)  # other tasks may run between execution and response, as with a real store
         return snapshot
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
-        """See `Store.read_oldest`."""
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
+        """See `Store.read_page`."""
         snapshot = await self.read(prefixes=(prefix,), timeout_s=timeout_s)
-        items = sorted(snapshot.items, key=lambda item: item.mod_revision)
-        return OldestKeys({item.key: item.mod_revision for item in items[:limit]}, len(items))
+        items = sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=newest)
+        return StorePage(tuple(sorted(items[:limit], key=lambda item: item.key)), len(items))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`."""

@@ -20,7 +20,7 @@ from in_memory.task_context import GivenContext
 from quorate.adapters.backup_files import PARTIAL_FILE_MAX_AGE_S, remove_old_backups
 from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.execution.pagination import UNPAGINATED_REQUEST
+from quorate.control.execution.pagination import UNPAGINATED_REQUEST, PageRequest
 from quorate.control.history.past_changes import diff_revisions, list_history
 from quorate.control.queries.status import cluster_status
 from quorate.core.housekeeping.history_retention import SECONDS_PER_DAY
@@ -30,7 +30,7 @@ from quorate.model.base import replace
 from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.problems import Refused
-from quorate.model.records import CommitResult, Guard, OldestKeys, StoreSnapshot, Write
+from quorate.model.records import CommitResult, Guard, Put, StorePage, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks.database.backups import BackupTask
 from quorate.node.tasks.database.retention import RetentionTask
@@ -99,6 +99,22 @@ async def test_history_keeps_its_number_of_changes_with_any_page_size(world: Nod
     assert (left.total, left.changes[-1].revision) == (100, newest[-1].revision)
 
 
+async def test_newest_changes_are_listed_without_reading_the_older_ones(world: NodeInMemory) -> None:
+    for number in range(5):
+        await set_cluster(world, quarantine_threshold=number + 10)
+    store, whole = world.store, await list_history(world, UNPAGINATED_REQUEST, "", "threshold")
+
+    class OnlyPages:
+        read_page = store.read_page
+
+    world.store = OnlyPages()  # type: ignore[assignment]
+    assert await list_history(world, PageRequest(limit=2), "") == replace(whole, changes=whole.changes[:2])
+    world.store = store
+    await store.commit([], [Put(keys.AUDIT + "X", b"damaged")])
+    found = await list_history(world, PageRequest(limit=2), "")
+    assert found == replace(whole, changes=whole.changes[:2], damaged=(keys.AUDIT + "X",))
+
+
 async def test_only_the_present_coordinator_removes_old_history(world: NodeInMemory) -> None:
     await set_cluster(world, quarantine_threshold=9)
     world.now_s += 400 * SECONDS_PER_DAY
@@ -108,8 +124,8 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
     class Late:
         """The store, in which another node becomes coordinator after the first read."""
 
-        async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1) -> OldestKeys:
-            found = await world.store.read_oldest(prefix, limit, timeout_s=timeout_s)
+        async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1) -> StorePage:
+            found = await world.store.read_page(prefix, limit, newest=newest, timeout_s=timeout_s)
             await world.put(("coordinator", CoordinatorRecord(node=2, epoch=2)))
             return found
 

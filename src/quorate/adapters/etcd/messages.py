@@ -54,10 +54,10 @@ class RangeRequest(Message, frozen=True):
     """The maximum number of keys in the response; 0 means all."""
     sort_order: Annotated[int, 5] = 0
     sort_target: Annotated[int, 6] = 0
-    keys_only: Annotated[bool, 8] = False
 
 
 SORT_ASCENDING: Final = 1
+SORT_DESCENDING: Final = 2
 SORT_BY_MOD_REVISION: Final = 3
 
 

@@ -19,6 +19,7 @@ from quorate.adapters.etcd.errors import EtcdError, Refused
 from quorate.adapters.etcd.messages import (
     SORT_ASCENDING,
     SORT_BY_MOD_REVISION,
+    SORT_DESCENDING,
     Compare,
     DeleteRangeRequest,
     PutRequest,
@@ -34,8 +35,8 @@ from quorate.model.records import (
     KeyAbsent,
     KeyUnchanged,
     KeyValue,
-    OldestKeys,
     Put,
+    StorePage,
     StorePosition,
     StoreSnapshot,
     ValueEquals,
@@ -101,19 +102,18 @@ class EtcdStore:
             return StoreSnapshot(position, await in_thread(_items, txn_response))
         return StoreSnapshot(position, _items(txn_response))
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
-        """Read the keys under a prefix whose last write is the oldest (see `Store.read_oldest`)."""
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
+        """Read the oldest or the newest keys under a prefix (see `Store.read_page`)."""
         request = RangeRequest(
             encode_key(prefix),
             range_end(prefix),
             limit=limit,
-            sort_order=SORT_ASCENDING,
+            sort_order=SORT_DESCENDING if newest else SORT_ASCENDING,
             sort_target=SORT_BY_MOD_REVISION,
-            keys_only=True,
         )
         txn_response = await self._read((RequestOp(request_range=request),), timeout_s)
         total = sum(part.response_range.count for part in txn_response.responses if part.response_range)
-        return OldestKeys({item.key: item.mod_revision for item in _items(txn_response)}, total)
+        return StorePage(_items(txn_response), total)
 
     async def _read(self, ranges: tuple[RequestOp, ...], timeout_s: float) -> TxnResponse:
         request = TxnRequest(success=ranges, failure=(_NEVER_WRITTEN,))

@@ -17,7 +17,7 @@ from quorate.control.execution.executor import allow_corrupt_overwrite, read_sto
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import Refused, error
-from quorate.model.records import CommitResult, Guard, OldestKeys, StoreSnapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, StorePage, StoreSnapshot, WatchBatch, Write
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
@@ -118,9 +118,9 @@ class _CallerStore:
         """Read keys and prefixes from the underlying store, without restriction."""
         return await self._context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
-    async def read_oldest(self, prefix: str, limit: int, *, timeout_s: float = 1.0) -> OldestKeys:
-        """Read the oldest keys from the underlying store, without restriction."""
-        return await self._context.store.read_oldest(prefix, limit, timeout_s=timeout_s)
+    async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
+        """Read a page of keys from the underlying store, without restriction."""
+        return await self._context.store.read_page(prefix, limit, newest=newest, timeout_s=timeout_s)
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
         """Watch a key prefix in the underlying store, without restriction."""

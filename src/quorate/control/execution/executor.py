@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from typing import Final, Generic, TypeVar
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
@@ -56,6 +56,7 @@ def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
                 yield warning("secret_in_value", where=field, setting=setting, name=name, secret=secret)
 
 
+R = TypeVar("R")
 A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
 CommandWithSnapshot = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
@@ -252,11 +253,16 @@ async def read_store(
 
     The read is retried for at least `STORE_RETRY_PERIOD_S` seconds. `timeout_s` applies to each attempt.
     """
+    return await retry_read(context, lambda: context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
+
+
+async def retry_read(context: Context, read: Callable[[], Awaitable[R]]) -> R:
+    """Return the result of a read from the store, which is retried as `read_store` describes."""
     now = asyncio.get_running_loop().time
     refuses_at_s = now() + _retry_period_s(context)
     while True:
         try:
-            return await context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
+            return await read()
         except (StoreUnavailable, StoreAlarm) as problem:
             if isinstance(problem, StoreAlarm) or now() >= refuses_at_s:
                 raise store_read_error(problem) from problem

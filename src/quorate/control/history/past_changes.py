@@ -9,10 +9,12 @@ discovery of a network, cannot be undone in this way, because their previous val
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from functools import partial
 from typing import Final
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import read_store
+from quorate.control.execution.executor import read_store, retry_read
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.specs import diff_object, spec_to_dict, with_missing_objects
@@ -21,7 +23,7 @@ from quorate.core.incidents.planned_moves import describe_moves
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import CorruptData, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, decode, replace
 from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.history.changes import (
     ChangeEditsRecord,
@@ -35,7 +37,7 @@ from quorate.model.history.changes import (
 )
 from quorate.model.kinds import kind_of_key
 from quorate.model.problems import Problem, Refused, error, quote_name
-from quorate.model.records import StoreSnapshot
+from quorate.model.records import KeyValue, StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
 
 HISTORY_READ_TIMEOUT_S: Final = 15.0
@@ -227,10 +229,21 @@ async def list_history(context: Context, page: PageRequest, about: str, text: st
     words, which must all occur in the audit record. May raise Refused or TemporarilyRefused.
     """
     wanted = page.limit or DEFAULT_PAGE_SIZE
+    if not (about or text or page.after):  # the console and `quorate top` ask for this page again and again
+        read = partial(context.store.read_page, keys.AUDIT, wanted, newest=True, timeout_s=HISTORY_READ_TIMEOUT_S)
+        newest = await retry_read(context, read)
+        if not (found := _select(context.view, newest.items, wanted, None, about, text)).damaged:
+            return replace(found, total=newest.total)
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=HISTORY_READ_TIMEOUT_S)
     before = _revision_of(snapshot, page.after) if page.after else None
-    found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
-    for item in sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=True):
+    return _select(context.view, snapshot.items, wanted, before, about, text)
+
+
+def _select(
+    view: ClusterView, items: Iterable[KeyValue], wanted: int, before: int | None, about: str, text: str
+) -> PastChanges:
+    found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(view, about)
+    for item in sorted(items, key=lambda item: item.mod_revision, reverse=True):
         is_known = before is not None and item.mod_revision >= before
         if not about and not text and (is_known or len(found) >= wanted):
             total += 1  # only counted, so no need to decode it
@@ -251,7 +264,7 @@ async def list_history(context: Context, page: PageRequest, about: str, text: st
                 id=item.key.removeprefix(keys.AUDIT),
                 revision=item.mod_revision,
                 record=record,
-                result=_operation_outcome(context.view, item.key.removeprefix(keys.AUDIT), item.mod_revision),
+                result=_operation_outcome(view, item.key.removeprefix(keys.AUDIT), item.mod_revision),
             )
             found.append(past)
     return PastChanges(changes=tuple(found), total=total, damaged=tuple(damaged))

@@ -26,8 +26,8 @@ BUSY_CHECK_INTERVAL_S: Final = 60.0
 BUSY_REVISIONS: Final = 1000
 """After so many writes, the next check does not wait for the hour. A script can fill the history in minutes."""
 STORE_READ_TIMEOUT_S: Final = 15.0
-PAGE_SIZE: Final = 1600
-"""How many keys of audit records are read at once. Reading the whole history would fragment the daemon's heap."""
+PAGE_SIZE: Final = 800
+"""How many audit records are read at once. Reading the whole history would fragment the daemon's heap."""
 DELETE_BATCH_SIZE: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
 
@@ -63,10 +63,12 @@ class RetentionTask:
         guard, cluster = KeyUnchanged(keys.COORDINATOR, coordinator.revision), known.record
         deleted, has_more = 0, True
         while has_more:
-            oldest = await self._store.read_oldest(keys.AUDIT, self._page_size, timeout_s=STORE_READ_TIMEOUT_S)
-            unread = oldest.total - len(oldest.revisions)  # these are newer, so they are the first to be kept
+            oldest = await self._store.read_page(
+                keys.AUDIT, self._page_size, newest=False, timeout_s=STORE_READ_TIMEOUT_S
+            )
+            unread = oldest.total - len(oldest.items)  # these are newer, so they are the first to be kept
             deletable = records_to_delete(
-                (HistoryRecordRef(key.removeprefix(keys.AUDIT), at) for key, at in oldest.revisions.items()),
+                (HistoryRecordRef(one.key.removeprefix(keys.AUDIT), one.mod_revision) for one in oldest.items),
                 self._context.wall_time_s(),
                 keep_days=cluster.history_keep_days,
                 keep_number=max(0, cluster.history_keep_number - unread),
