@@ -7,6 +7,7 @@ import socket
 import ssl
 from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing, closing, suppress
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
@@ -36,7 +37,7 @@ from servers.http2_server import (
     result,
 )
 
-from quorate.adapters.etcd.client import OUTAGE_RETRY_DELAY_S, EtcdClient
+from quorate.adapters.etcd.client import DIGEST_BATCH_SIZE, OUTAGE_RETRY_DELAY_S, EtcdClient
 from quorate.adapters.etcd.connections import ConnectionPool
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
@@ -45,6 +46,7 @@ from quorate.adapters.etcd.messages import (
     MemberListResponse,
     PutRequest,
     RangeRequest,
+    RangeResponse,
     RequestOp,
     ResponseHeader,
     StatusResponse,
@@ -424,6 +426,34 @@ async def test_small_requests_do_not_wait_for_a_large_response(etcd_client: Etcd
         small += 1
     assert [len(item.value) for item in (await reading).kvs] == [1 << 20] * 20
     assert small > 2
+
+
+@pytest.mark.etcd
+async def test_digest_covers_every_batch_at_one_revision(member: EtcdMembers, etcd_client: EtcdClient) -> None:
+    async def write(number: int, value: bytes) -> int:
+        request = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/digest/%04d" % number, value)),))
+        return (await etcd_client.txn(request, timeout_s=RETRY_FOR_S, repeatable=False)).header.revision
+
+    revisions = [[await write(number, b"old") for number in range(2 * DIGEST_BATCH_SIZE + 1)][-1]]
+    digest = partial(etcd_client.digest, member.client_url("a"), "/digest/", timeout_s=RETRY_FOR_S)
+    first = await digest(revisions[0])
+    for number in (0, DIGEST_BATCH_SIZE - 1, DIGEST_BATCH_SIZE, 2 * DIGEST_BATCH_SIZE):
+        revisions.append(await write(number, b"new"))
+    digests = [await digest(revision) for revision in revisions]
+    assert (digests[0], len(set(digests))) == (first, len(revisions))
+
+
+async def test_digest_ends_if_a_corrupt_member_repeats_its_keys() -> None:
+    batch = encode(RangeResponse(kvs=(StoredKey(b"/k/a"),) * DIGEST_BATCH_SIZE))
+    requests: list[int] = []
+
+    def answer(stream: int) -> bytes:
+        requests.append(stream)
+        return message(stream, batch) + result(stream) if len(requests) < 5 else refusal(stream, 3, "it loops")
+
+    async with http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+        await etcd_client.digest(url, "/k/", 1, timeout_s=RETRY_FOR_S)
+    assert len(requests) == 2
 
 
 @pytest.mark.etcd

@@ -125,6 +125,15 @@ async def test_page_has_the_keys_that_were_written_first_or_last(
     assert await world.store.read_page(prefix + "none/", 2, newest=newest) == StorePage((), total=0)
 
 
+async def test_read_after_continues_by_name_and_stays_under_the_prefix(world: World, prefix: str) -> None:
+    for name in ("h/c", "h/ab", "i", "h/a", "g", "h/b"):
+        await put(world.store, prefix + name)
+    whole = await world.store.read(prefixes=[prefix + "h/"])
+    for after, expected in {"": whole.items[:2], "a": whole.items[1:3], "b": whole.items[3:], "c": ()}.items():
+        found = await world.store.read_after(prefix + "h/", after, 2)
+        assert (found.items, found.position) == (expected, whole.position)
+
+
 async def test_read_without_keys_returns_the_current_revision(world: World, prefix: str) -> None:
     revision = await put(world.store, prefix + "a")
     snapshot = await world.store.read()

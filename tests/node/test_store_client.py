@@ -190,6 +190,9 @@ class Raising:
     async def read_page(self, prefix: str, limit: int, *, newest: bool, timeout_s: float = 1.0) -> StorePage:
         raise self._problem
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        raise self._problem
+
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
         raise self._problem
 

@@ -77,6 +77,11 @@ class PrefixedStore:
         found = await self._store.read_page(self._prefix + prefix, limit, newest=newest, timeout_s=timeout_s)
         return StorePage(self._items(found.items), found.total)
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        """Read the cluster's next keys under a prefix, as `Store.read_after` describes."""
+        found = await self._store.read_after(self._prefix + prefix, after, limit, timeout_s=timeout_s)
+        return StoreSnapshot(found.position, self._items(found.items))
+
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Write to the store if all guards hold, as `Store.commit` describes."""
         sent_at = boot_time_s()

@@ -68,6 +68,10 @@ class Store(Protocol):
         """Read the `limit` keys under `prefix` whose last write is the oldest, or the `newest`. Raises like `read`."""
         ...
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        """Read the first `limit` keys under `prefix` whose names sort after `prefix + after`. Raises like `read`."""
+        ...
+
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Atomically apply all writes if all guards hold, and otherwise none.
 

@@ -191,6 +191,13 @@ class MemoryClient:
         items = sorted(snapshot.items, key=lambda item: item.mod_revision, reverse=newest)
         return StorePage(tuple(sorted(items[:limit], key=lambda item: item.key)), len(items))
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        """See `Store.read_after`."""
+        snapshot = await self.read(prefixes=(prefix,), timeout_s=timeout_s)
+        return StoreSnapshot(
+            snapshot.position, tuple(one for one in snapshot.items if one.key > prefix + after)[:limit]
+        )
+
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`."""
         call = Call(self.name, is_commit=True, guards=tuple(guards), writes=tuple(writes))

@@ -21,13 +21,13 @@ from quorate.adapters.backup_files import PARTIAL_FILE_MAX_AGE_S, remove_old_bac
 from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.pagination import UNPAGINATED_REQUEST, PageRequest
-from quorate.control.history.past_changes import diff_revisions, list_history
+from quorate.control.history.past_changes import BATCH_SIZE, diff_revisions, list_history
 from quorate.control.queries.status import cluster_status
 from quorate.core.housekeeping.history_retention import SECONDS_PER_DAY
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupEntry
-from quorate.model.base import replace
-from quorate.model.cluster.enrolment import TokenRecord
+from quorate.model.base import encode, replace
+from quorate.model.cluster.enrolment import AuditRecord, TokenRecord
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.problems import Refused
 from quorate.model.records import CommitResult, Guard, Put, StorePage, StoreSnapshot, Write
@@ -113,6 +113,35 @@ async def test_newest_changes_are_listed_without_reading_the_older_ones(world: N
     await store.commit([], [Put(keys.AUDIT + "X", b"damaged")])
     found = await list_history(world, PageRequest(limit=2), "")
     assert found == replace(whole, changes=whole.changes[:2], damaged=(keys.AUDIT + "X",))
+
+
+async def test_search_reads_the_history_in_batches_and_ignores_later_changes(world: NodeInMemory) -> None:
+    store, count, sizes = world.store, 2 * BATCH_SIZE + 1, list[int]()
+
+    def record(name: str) -> bytes:
+        return encode(AuditRecord(at="", author="root", verb="set", kind="group", object_id=name, object_name=name))
+
+    ids = [f"{number * 37 % count:04}" for number in range(count)]  # the order of the names is not that of the writes
+    for number, own in enumerate(ids):
+        await store.commit([], [Put(keys.AUDIT + own, record("web" if number % 2 else "db"))])
+
+    class Batches:
+        async def read(self, *, keys: Sequence[str], prefixes: Sequence[str], timeout_s: float) -> StoreSnapshot:
+            assert not prefixes
+            return await store.read(keys=keys, timeout_s=timeout_s)
+
+        async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float) -> StoreSnapshot:
+            found = await store.read_after(prefix, after, limit, timeout_s=timeout_s)
+            sizes.append(len(found.items))
+            await store.commit([], [Put(keys.AUDIT + "LATER", record("web"))])
+            return found
+
+    world.store = Batches()  # type: ignore[assignment]
+    found, expected = await list_history(world, PageRequest(limit=3), "web"), ids[1::2][::-1]
+    assert ([one.id for one in found.changes], found.total) == (expected[:3], len(expected))
+    assert sizes == [BATCH_SIZE, BATCH_SIZE, 2]
+    found = await list_history(world, PageRequest(limit=3, after=expected[2]), "web")
+    assert [one.id for one in found.changes] == expected[3:6]
 
 
 async def test_only_the_present_coordinator_removes_old_history(world: NodeInMemory) -> None:

@@ -73,6 +73,9 @@ ADMIN_CALL_TIMEOUT_S = 5.0
 
 DEFRAGMENT_TIMEOUT_S = 60.0
 
+DIGEST_BATCH_SIZE = 500
+"""How many keys are read at once for a hash. Reading the whole store would fragment the daemon's heap."""
+
 MAX_INLINE_DECODE_BYTES = 1 << 20
 
 
@@ -246,12 +249,22 @@ class EtcdClient:
     async def digest(
         self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_CALL_TIMEOUT_S
     ) -> str:
-        """Return a hash of all keys under a prefix, from the member's local data at one revision."""
-        start = prefix.encode()
+        """Return a hash of all keys under a prefix, from the member's local data at one revision.
+
+        `timeout_s` applies to each batch of keys.
+        """
+        start, hasher = prefix.encode(), hashlib.sha256()
         end = start[:-1] + bytes([start[-1] + 1])
-        request = RangeRequest(start, end, revision=revision, serializable=True)
-        response = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
-        return await in_thread(_digest, response)
+        while True:
+            request = RangeRequest(start, end, revision=revision, serializable=True, limit=DIGEST_BATCH_SIZE)
+            items = (await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)).kvs
+            for item in items:
+                head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
+                hasher.update(head.encode() + item.key + item.value)
+            # A corrupt member can return a key outside the range. That has changed the hash, and must not loop.
+            if len(items) < DIGEST_BATCH_SIZE or not start <= items[-1].key < end:
+                return hasher.hexdigest()
+            start = items[-1].key + b"\0"
 
     async def http_get(self, endpoint: str, path: str) -> str:
         """GET an HTTP path such as `/metrics` from one member, and return the body."""
@@ -395,14 +408,6 @@ class EtcdClient:
             # The response may contain the whole store, and decoding it would block the event loop.
             return await in_thread(_decode, content, kind)
         return _decode(content, kind)
-
-
-def _digest(response: RangeResponse) -> str:
-    hasher = hashlib.sha256()
-    for item in response.kvs:
-        head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
-        hasher.update(head.encode() + item.key + item.value)
-    return hasher.hexdigest()
 
 
 def _decode(content: bytes, kind: type[MessageT]) -> MessageT:

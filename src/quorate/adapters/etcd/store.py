@@ -115,6 +115,12 @@ class EtcdStore:
         total = sum(part.response_range.count for part in txn_response.responses if part.response_range)
         return StorePage(_items(txn_response), total)
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        """Read the next keys under a prefix, by name (see `Store.read_after`)."""
+        request = RangeRequest(encode_key(prefix + after) + b"\0", range_end(prefix), limit=limit)
+        txn_response = await self._read((RequestOp(request_range=request),), timeout_s)
+        return StoreSnapshot(self._position_of(txn_response), _items(txn_response))
+
     async def _read(self, ranges: tuple[RequestOp, ...], timeout_s: float) -> TxnResponse:
         request = TxnRequest(success=ranges, failure=(_NEVER_WRITTEN,))
         try:

@@ -122,6 +122,10 @@ class _CallerStore:
         """Read a page of keys from the underlying store, without restriction."""
         return await self._context.store.read_page(prefix, limit, newest=newest, timeout_s=timeout_s)
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        """Read the next keys under a prefix from the underlying store, without restriction."""
+        return await self._context.store.read_after(prefix, after, limit, timeout_s=timeout_s)
+
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
         """Watch a key prefix in the underlying store, without restriction."""
         return self._context.store.watch(prefix, after_revision=after_revision)

@@ -43,6 +43,9 @@ class _Reader(LocalValue):
     ) -> StoreSnapshot:
         return cast("StoreSnapshot", self._store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
 
+    async def read_after(self, prefix: str, after: str, limit: int, *, timeout_s: float = 1.0) -> StoreSnapshot:
+        return cast("StoreSnapshot", self._store.read_after(prefix, after, limit, timeout_s=timeout_s))
+
 
 class _NoKeys(LocalValue):
     """A stub for `SecretKeys`. A preview neither stores nor compares secrets, so it needs no real keys."""

@@ -9,7 +9,7 @@ discovery of a network, cannot be undone in this way, because their previous val
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable
 from functools import partial
 from typing import Final
 
@@ -41,6 +41,8 @@ from quorate.model.records import KeyValue, StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
 
 HISTORY_READ_TIMEOUT_S: Final = 15.0
+BATCH_SIZE: Final = 500
+"""How many audit records a search reads at once. Reading the whole history would fragment the daemon's heap."""
 
 
 class RecordedChange(LocalValue):
@@ -234,9 +236,28 @@ async def list_history(context: Context, page: PageRequest, about: str, text: st
         newest = await retry_read(context, read)
         if not (found := _select(context.view, newest.items, wanted, None, about, text)).damaged:
             return replace(found, total=newest.total)
-    snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=HISTORY_READ_TIMEOUT_S)
-    before = _revision_of(snapshot, page.after) if page.after else None
-    return _select(context.view, snapshot.items, wanted, before, about, text)
+    before = await _revision_of(context, page.after) if page.after else None
+    found = PastChanges(changes=(), total=0)
+    async for items in _audit_records(context):
+        more = _select(context.view, items, wanted, before, about, text)
+        changes = sorted((*found.changes, *more.changes), key=lambda change: change.revision, reverse=True)
+        found = PastChanges(
+            changes=tuple(changes[:wanted]), total=found.total + more.total, damaged=found.damaged + more.damaged
+        )
+    return found
+
+
+async def _audit_records(context: Context) -> AsyncIterator[list[KeyValue]]:
+    """Yield all audit records in batches, without those that are written meanwhile. May raise TemporarilyRefused."""
+    after, revision = "", 0
+    while True:
+        read = partial(context.store.read_after, keys.AUDIT, after, BATCH_SIZE, timeout_s=HISTORY_READ_TIMEOUT_S)
+        batch = await retry_read(context, read)
+        revision = revision or batch.position.revision
+        yield [item for item in batch.items if item.mod_revision <= revision]
+        if len(batch.items) < BATCH_SIZE:
+            return
+        after = batch.items[-1].key.removeprefix(keys.AUDIT)
 
 
 def _select(
@@ -277,10 +298,9 @@ def _operation_outcome(view: ClusterView, change_id: str, revision: int) -> str:
     return describe_moves(view, moves.record) if moves is not None else ""
 
 
-def _revision_of(snapshot: StoreSnapshot, id_or_revision: str) -> int:
-    revision = parse_uint(id_or_revision)
-    key = keys.AUDIT + id_or_revision.upper()
-    found = next((item.mod_revision for item in snapshot.items if item.key == key), revision)
+async def _revision_of(context: Context, id_or_revision: str) -> int:
+    snapshot = await read_store(context, (keys.AUDIT + id_or_revision.upper(),), timeout_s=HISTORY_READ_TIMEOUT_S)
+    found = snapshot.items[0].mod_revision if snapshot.items else parse_uint(id_or_revision)
     if found is None:
         raise Refused([error("change_unknown", where="after", change=quote_name(id_or_revision))])
     return found
