@@ -365,8 +365,14 @@ def test_groups_and_resources_keep_their_state_when_the_whole_cluster_restarts(
     until("both nodes are admitted again", lambda: len(incarnations_up(lab) - previous) == 2, TIMEOUT_S)
     group = json.loads(quorate_output(lab, 1, "group", "show", idle, "--json"))
     assert (group["state"], group["desired_state"]) == ("offline", "offline")
-    group = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))
-    assert {one["name"]: one["state"] for one in group["resources"]} == {"sleeper": "online", "helper": "offline"}
+
+    def states() -> dict[str, str]:
+        shown = json.loads(quorate_output(lab, 1, "group", "show", "app", "--json"))
+        return {one["name"]: one["state"] for one in shown["resources"]}
+
+    # The process exists before its node can report it.
+    until("the program is reported", lambda: states()["sleeper"] == "online", TIMEOUT_S)
+    assert states() == {"sleeper": "online", "helper": "offline"}
     assert sleepers(lab, 1, HELPER) + sleepers(lab, 2, HELPER) == []
     listed = json.loads(quorate_output(lab, 1, "config", "show", "group", idle, "--json"))["objects"][0]["properties"]
     assert {one["name"]: one["value"] for one in listed if one["name"] in kept} == kept
