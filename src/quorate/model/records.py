@@ -91,7 +91,7 @@ class StoreSnapshot(LocalValue):
 
 
 class StorePage(LocalValue):
-    """Some of the keys under a prefix, sorted by name, and how many keys the prefix has in all."""
+    """One page of the keys under a prefix, sorted by name. `total` counts all keys under the prefix."""
 
     items: tuple[KeyValue, ...]
     total: int

@@ -13,7 +13,7 @@ import asyncio
 import hashlib
 import math
 import ssl
-from collections.abc import AsyncGenerator, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from types import TracebackType
 from typing import Literal, Self
 
@@ -46,6 +46,7 @@ from quorate.adapters.etcd.messages import (
     RangeResponse,
     RequestOp,
     StatusResponse,
+    StoredKey,
     TxnRequest,
     TxnResponse,
     WatchCreateRequest,
@@ -258,10 +259,8 @@ class EtcdClient:
         while True:
             request = RangeRequest(start, end, revision=revision, serializable=True, limit=DIGEST_BATCH_SIZE)
             items = (await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)).kvs
-            for item in items:
-                head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
-                hasher.update(head.encode() + item.key + item.value)
-            # A corrupt member can return a key outside the range. That has changed the hash, and must not loop.
+            await in_thread(_hash_keys, hasher.update, items)  # large values would block the event loop
+            # A corrupt member can return a key outside the range. Its hash then differs, so the read can stop.
             if len(items) < DIGEST_BATCH_SIZE or not start <= items[-1].key < end:
                 return hasher.hexdigest()
             start = items[-1].key + b"\0"
@@ -408,6 +407,12 @@ class EtcdClient:
             # The response may contain the whole store, and decoding it would block the event loop.
             return await in_thread(_decode, content, kind)
         return _decode(content, kind)
+
+
+def _hash_keys(update: Callable[[bytes], None], items: Iterable[StoredKey]) -> None:
+    for item in items:
+        head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
+        update(head.encode() + item.key + item.value)
 
 
 def _decode(content: bytes, kind: type[MessageT]) -> MessageT:
