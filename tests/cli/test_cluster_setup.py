@@ -100,6 +100,16 @@ def test_set_up_goes_on_after_an_interruption_at_any_step(line: CommandLine, ste
     assert machines.started == set(NAMES)
 
 
+def test_ctrl_c_during_the_set_up_says_how_to_go_on() -> None:
+    def interrupt(_machine: str, _words: Sequence[str], _given: bytes) -> ProgramResult:
+        raise KeyboardInterrupt
+
+    said = list[str]()
+    with pytest.raises(KeyboardInterrupt):
+        ClusterSetup("alpha", propose_cluster("alpha", measured({}), {}, {}), (), (), interrupt, said.append).execute()
+    assert "run the same command again" in said[-1]
+
+
 def test_only_a_join_into_an_existing_cluster_announces_the_wait_after_an_eviction(line: CommandLine) -> None:
     machines = Machines(json.loads(line.run("status", "--json")), -1)
     machines.set_up()

@@ -26,6 +26,9 @@ def test_history_lists_the_newest_changes_first_and_with_their_reasons(line: Com
     shown = line.run("history", "list")
     assert "create group web" in shown
     assert "a new site" in shown
+    for name, is_unknown in (("wbe", True), ("web", False)):
+        line.run("history", "list", "--object", name)
+        assert ("check the name" in line.printed[-1]) == is_unknown
     assert "[value_form]" in line.run("history", "list", "--limit", "0", status=2)
 
 

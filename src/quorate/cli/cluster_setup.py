@@ -56,6 +56,13 @@ class ClusterSetup(LocalValue):
 
     def execute(self) -> ClusterStatus:
         """Create the cluster, join and start all nodes, and return the status. May raise SetupStepFailed."""
+        try:
+            return self._run_steps()
+        except KeyboardInterrupt:
+            self.say("the setup is not finished; run the same command again, and it continues from here")
+            raise
+
+    def _run_steps(self) -> ClusterStatus:
         first, *others = nodes = self.proposal.nodes
         if not first.is_node:
             networks = (

@@ -7,7 +7,7 @@ import click
 from quorate.cli.session import Session, modifying_command, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo, print_page
 from quorate.model.history.changes import PastChangeView, RevertRequest
-from quorate.model.problems import warning
+from quorate.model.problems import quote_name, warning
 from quorate.model.text.formatting import format_duration_ms, humanize_identifier, pluralize
 from quorate.output.changed_objects import changed_object_sections
 from quorate.output.changes import batch_text
@@ -58,6 +58,8 @@ def list_changes(session: Session, limit: int, about: str) -> None:
         print_problem(warning("records_unreadable", records=pluralize(len(found.damaged), "record"), source="history"))
     if found.total > len(found.changes):
         echo(f"{len(found.changes)} of {found.total} changes are shown; --limit shows more", err=True)
+    if about and not found.total:
+        echo(f"no change in the history names {quote_name(about)}; check the name: quorate history list", err=True)
 
 
 def _row(change: PastChange) -> tuple[str, ...]:
