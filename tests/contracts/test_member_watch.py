@@ -35,9 +35,9 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         yield made
 
 
-async def fill(url: str, value: bytes) -> None:
+async def fill(url: str, value: bytes, writes: int = 12) -> None:
     async with EtcdClient([url]) as etcd_client:
-        for number in range(12):
+        for number in range(writes):
             await EtcdStore(etcd_client).commit([], [Put(f"/q/{number}", b"same" if number else value)])
 
 
@@ -107,6 +107,30 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
     status = world.view.store_member_status(1)
     assert status is not None
     assert not status.fails, "as it was told last"
+
+
+async def test_member_that_never_reaches_the_revision_of_the_majority_is_stopped(
+    world: NodeInMemory, tmp_path: Path
+) -> None:
+    """After a fork of the history, the guards of most writes fail on one member. It voted, and was never compared."""
+    with running_members(tmp_path, ["forked"]) as forked, running_members(tmp_path, ["sound"]) as sound:
+        (own,), (other,) = forked.client_urls("forked"), sound.client_urls("sound")
+        async with EtcdClient([own]) as etcd_client:
+            context = GivenContext(world.view, world.store, etcd_client=etcd_client, root=tmp_path)
+            context.key_prefix, context.urls = "/q/", {1: own, 2: other, 3: other}
+            context.processes = {"etcd": os.getpid()}
+            context.file_paths.store.mkdir(parents=True)
+            age = RollbackGuard(context, no_copy, listed)
+            watch = MemberHealthTask(
+                context, age, PortConflictDetector(context), lambda: None, lambda: None, lambda: 0.0
+            )
+            watch.set_pid(os.getpid())
+            await watch.check()
+            assert (watch.trusted, age.problem()) == (False, ""), "the cache may be from before a forced quorum"
+            await fill(other, b"", world.view.position.revision)
+            await watch.check()
+            assert "its data differ from the data of the majority" in age.problem()
+            assert StopProcess("etcd") in context.sent
 
 
 @pytest.mark.parametrize("has_leader", [True, False])

@@ -65,16 +65,18 @@ def test_status_names_a_firewall_that_keeps_clients_from_the_virtual_ip(three_ma
         assert isinstance(found, list)
         return [one["what"] for one in found if one["code"] == "group_unreachable"]
 
-    def has_served_both_others() -> bool:
-        closed = cluster.execute(PREFERRED_NODE, "ss", "-Htn", "state", "time-wait", "sport", str(WEB_SERVER_PORT))
-        machines = map(cluster.lab.machine, cluster.others(PREFERRED_NODE))
-        return all(any(f"{net.address(one.host)}:" in closed for net in one.networks) for one in machines)
+    def has_probed(node: str) -> bool:
+        """Only the end that closes first keeps the connection in TIME-WAIT. That is not always the server."""
+        machine, listing = cluster.lab.machine(node), ("ss", "-Htn", "state", "time-wait")
+        closed = cluster.execute(PREFERRED_NODE, *listing, "sport", str(WEB_SERVER_PORT))
+        closed += cluster.execute(node, *listing, "dport", str(WEB_SERVER_PORT))
+        return any(f"{net.address(machine.host)}:" in closed for net in machine.networks)
 
     with contextlib.ExitStack() as afterwards:
         afterwards.callback(find_gateway, cluster, PREFERRED_NODE)
         afterwards.callback(cli, 1, "resource", "set", f"{GROUP_NAME}/server", "health_check=")
         cli(1, "resource", "set", f"{GROUP_NAME}/server", "--health-check", f"http://{VIRTUAL_IP}:{WEB_SERVER_PORT}/")
-        until("the other nodes have probed", has_served_both_others)
+        until("the other nodes have probed", lambda: all(map(has_probed, cluster.others(PREFERRED_NODE))))
         cluster.execute(PREFERRED_NODE, "nft", f"add table ip lost; add chain ip lost web {{ {rule} }}")
         until("the status names the failure", lambda: bool(problems()), 90.0)
         assert f"to {VIRTUAL_IP}:{WEB_SERVER_PORT} failed: connection refused" in problems()[0]

@@ -300,11 +300,15 @@ def test_majority_that_lacks_changes_continues_and_a_snapshot_of_the_changes_is_
 
 @pytest.mark.soak
 @pytest.mark.timeout(300)
-def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk(cluster: Cluster) -> None:
+@pytest.mark.parametrize("remembers", [True, False], ids=["node-3-remembers", "node-3-has-saved-nothing"])
+def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk(
+    cluster: Cluster, remembers: bool
+) -> None:
     """Node 1 died before the newest changes, and node 2 is set back to a snapshot of that time: these two start first.
 
     The terms of their elections are those in which node 3 wrote its newest entries. So etcd cannot tell the
     two histories apart, and once all three served, each with other data.
+    If node 3 lost power before it saved what it had read, only the comparison of the data can find this.
     """
     with under_watch(cluster):
         for number in range(5):
@@ -317,18 +321,25 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         until("the database takes changes", lambda: describes(cluster, "node3", "lost"), TIMEOUT_S)
         for number in range(3):  # these changes are newer than the copy of the store
             cluster.scenario.cli("node3", "group", "set", GROUP_NAME, f"description=lost {number}")
+        until_known_as_older(cluster, copy / "store/node-2", 2, "node3")
+        until("node3 has copied the changes", lambda: "lost 2" in copied_values(cluster, "node3"), TIMEOUT_S)
+        retired = previous_members(cluster, "node3")
         for node in ("node2", "node3"):
             cluster.lab.power_off(node)
+        with state_directory(cluster.lab, "node3") as directory:
+            for name in () if remembers else ("read.json", "seen-members.json", "copy.tar"):
+                (directory / name).unlink()
         set_back(cluster, "node2", copy)
         for node in ("node2", "node1"):
             cluster.lab.power_on(node, CLI_ARGV)
         until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node3", CLI_ARGV)
-        assert "its disk has changes that the cluster database does not have" in until_told(
-            cluster, "store_member_ahead"
-        )
-        cluster.scenario.cli("node1", "group", "start", GROUP_NAME, "--wait")
-        cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
+        if remembers:
+            told = until_told(cluster, "store_member_ahead")
+            assert "its disk has changes that the cluster database does not have" in told
+            cluster.scenario.cli("node1", "group", "start", GROUP_NAME, "--wait")
+            cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
+        until("the member of node3 is replaced", lambda: previous_members(cluster, "node3") > retired, 2 * TIMEOUT_S)
         for node in NODES:
             for path in state(cluster, node).glob("copy-r*.tar"):
                 path.unlink()

@@ -265,6 +265,11 @@ class EtcdClient:
                 return hasher.hexdigest()
             start = items[-1].key + b"\0"
 
+    async def caught_up_revision(self, endpoint: str) -> int:
+        """Return the revision of one member, after it has applied all writes that were committed before this call."""
+        response = await self._post(endpoint, "KV/Txn", _EMPTY_TRANSACTION, TxnResponse, ADMIN_CALL_TIMEOUT_S)
+        return response.header.revision
+
     async def http_get(self, endpoint: str, path: str) -> str:
         """GET an HTTP path such as `/metrics` from one member, and return the body."""
         return await self._connections.get(endpoint, path, self.short_timeout_s)

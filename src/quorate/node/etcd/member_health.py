@@ -149,7 +149,7 @@ class MemberHealthTask:
                 self._age.record_progress(status.header.member_id, status.raftIndex, led=bool(status.leader))
                 self._health.record_check(self._now(), responded=True)
                 if self._now() >= self._compare_at:
-                    await self._compare_data(endpoint)
+                    await self._compare_data(endpoint, status.header.revision, has_leader=bool(status.leader))
                 await self._measure(endpoint)
             except (NotSent, NoResponse):
                 self._health.record_check(self._now(), responded=False)
@@ -222,17 +222,24 @@ class MemberHealthTask:
             self.trusted = trusted
             self._trust_changed()
 
-    async def _compare_data(self, endpoint: str) -> None:
+    async def _compare_data(self, endpoint: str, own_revision: int, *, has_leader: bool) -> None:
         revision = self._view.position.revision
-        if not revision:
+        if not revision or (own_revision < revision and not has_leader):
             return
-        own = await self._etcd_client.digest(endpoint, self._context.key_prefix, revision)
         others: dict[str, str] = {}
         for name, url in self._context.other_member_urls().items():
             try:
                 others[name] = await self._etcd_client.digest(url, self._context.key_prefix, revision)
             except EtcdError:
                 continue  # that member does not run, or has not reached this revision
+        # A member with forked data can stay below the others' revision for ever, because the guards of writes fail on
+        # it. The others are read first: a member that is only slow then has this revision after it has caught up.
+        if own_revision >= revision or await self._etcd_client.caught_up_revision(endpoint) >= revision:
+            own = await self._etcd_client.digest(endpoint, self._context.key_prefix, revision)
+        elif others:
+            own = f"no revision {revision}"
+        else:
+            return
         distrusted, what = compare_data_hashes(own, others, len(self._view.authority.voters))
         self._differs, self._disagrees = (what, "") if distrusted else ("", what)
         if distrusted:
