@@ -334,12 +334,22 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
             cluster.lab.power_on(node, CLI_ARGV)
         until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node3", CLI_ARGV)
+
+        def is_replaced() -> bool:
+            return previous_members(cluster, "node3") > retired
+
+        def is_refused_by_etcd() -> bool:
+            """etcd finds the fork itself if it can compare hashes at its start. A person must then rebuild."""
+            return "data inconsistency" in problems(cluster).get("store_member_fails", "")
+
         if remembers:
             told = until_told(cluster, "store_member_ahead")
             assert "its disk has changes that the cluster database does not have" in told
-            cluster.scenario.cli("node1", "group", "start", GROUP_NAME, "--wait")
+        else:
+            until("the fork is found", lambda: is_replaced() or is_refused_by_etcd(), 2 * TIMEOUT_S)
+        cluster.scenario.cli("node1", "group", "start", GROUP_NAME, "--wait")
+        if not is_replaced():
             cluster.scenario.cli("node1", "node", "rebuild-member", "node3", "--wait")
-        until("the member of node3 is replaced", lambda: previous_members(cluster, "node3") > retired, 2 * TIMEOUT_S)
         for node in NODES:
             for path in state(cluster, node).glob("copy-r*.tar"):
                 path.unlink()
