@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
 from fence_program import install
 from own_user import OWN_USER
-from real_nodes.made_labs import A_PROGRAM, on_loopback, quorate, quorate_output, shown, voters_up
+from real_nodes.made_labs import A_PROGRAM, node_states, on_loopback, quorate, quorate_output, shown, voters_up
 from real_nodes.under_watch import until
 
 from quorate.core.authority.timings import WIDE_TIMINGS
@@ -29,14 +30,22 @@ def lab() -> Iterator[Lab]:
         yield made
 
 
+def sees_all_up(lab: Lab, on: int) -> bool:
+    return set(node_states(lab, on).values()) == {"up"}
+
+
 def know_agents(lab: Lab, directory: Path) -> None:
-    """Restart every daemon, so that it reads the directory of the fence agents. Running groups are not affected."""
+    """Restart one daemon after the other, so that it reads the directory of the fence agents. Wait until all are up.
+
+    If all start at once on a busy machine, their leases expire. A new group then goes to the first node that is back.
+    """
     install(directory)
     for machine in lab.plan.node_machines:
         settings = Path(lab.backend.environment(machine)[ROOT_ENV_VAR]) / "etc/quorate/node.toml"
         with settings.open("a") as file:
             print(f'fence_agents = "{directory}"', file=file)
         lab.kill(machine.number, ["daemon"])
+        until("all are up", partial(sees_all_up, lab, machine.number), TIMEOUT_S)
 
 
 def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab) -> None:
@@ -47,7 +56,6 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     (short / "pin").write_text("hidden words\n")
     words = ["fence", "create", "pdu", "--agent", "fence_of_tests", "--node", "node3=7"]
     words += ["--set", f"folder={short}", "--secret-file", f"pin={short}/pin"]
-    until("its service is back", lambda: bool(shown(lab, "fence", "list")), TIMEOUT_S)
     created = quorate(lab, 1, *words)
     assert created.returncode == 0, created.stderr
     assert created.stderr == "", "the agent is found on this node"
@@ -84,7 +92,6 @@ def test_no_node_calls_a_device_twice_that_is_slower_than_the_lease() -> None:
         lab.bootstrap(lambda _: None, CLI_ARGV).bring_up()
         until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
         know_agents(lab, short / "agents")
-        until("its service is back", lambda: bool(shown(lab, "fence", "list")), TIMEOUT_S)
         (short / "7").write_text("on")
         (short / "calls").touch()
         device = ["--agent", "fence_of_tests", "--node", "node3=7", "--set", f"folder={short}", "--set", "how=slow"]
