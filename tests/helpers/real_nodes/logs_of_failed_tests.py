@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import subprocess
 from collections import deque
 from collections.abc import Generator, Iterator
 from datetime import datetime
@@ -16,13 +17,16 @@ import pytest
 from runner.outcomes import LATE_FREEZE
 
 from quorate.core.authority.lease import LATE_FREEZE_REASON
-from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR
+from quorate.lab import backends
+from quorate.lab.cluster import Lab
+from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LabError, LabPlan
 
 SENTINEL_LOGS = "node*/node.log"
 LINES = 40
 FEW = 8
 """Lines from the logs of other processes than the daemon."""
 WIDTH = 300
+READ_TIMEOUT_S = 10.0
 
 
 @pytest.hookimpl(wrapper=True)
@@ -55,3 +59,17 @@ def ends_of_logs(lab: Path) -> Iterator[tuple[str, str]]:
         with contextlib.suppress(OSError), log.open(encoding="utf-8", errors="replace") as file:
             last = [line.rstrip()[:WIDTH] for line in deque(file, LINES if log.stem == "service" else FEW)]
             yield f"{log.relative_to(lab).parts[0]}: end of {log.name}", "\n".join(last)
+    with contextlib.suppress(LabError, OSError, subprocess.SubprocessError):
+        yield from _logs_on_machines(Lab(LabPlan.read(lab), lab))
+
+
+def _logs_on_machines(lab: Lab) -> Iterator[tuple[str, str]]:
+    """Machines with systemd keep their logs on their own disks, and the sentinel's log in the journal."""
+    script = (
+        f"journalctl -qu quorate -o short-precise -n {LINES // 2}; cd /var/log/quorate; "
+        f"tail -vn {FEW} etcd.log host-*.log; tail -vn {LINES} service.log"
+    )
+    for machine in lab.plan.node_machines if lab.plan.systemd and not lab.plan.hardware else ():
+        if lab.backend.is_on(machine):
+            done = backends.run(lab.backend, machine, ("sh", "-c", script), timeout_s=READ_TIMEOUT_S, capture=True)
+            yield f"{machine.name}: end of its logs", "\n".join(line[:WIDTH] for line in done.stdout.splitlines())
