@@ -111,6 +111,19 @@ async def test_restore_to_a_time_passes_files_that_a_lost_primary_had_not_archiv
 
 
 @pytest.mark.soak
+async def test_backup_succeeds_while_the_first_checkpoint_after_a_promotion_is_spread(replicas: Replicas) -> None:
+    use_repository(replicas)
+    await begin(replicas, 2)
+    await ask(1, "CREATE TABLE dirty AS SELECT generate_series(1, 200000)")
+    await replicas[1].terminate()
+    await replicas.sealed_positions(2)
+    await replicas.promote(2, 3)
+    await keep_repository(replicas[2])
+    assert await ask(2, "SELECT timeline_id FROM pg_control_checkpoint()") == "1\n", "the checkpoint takes minutes"
+    assert len((await job(replicas[2], "backup")).backups) == 2
+
+
+@pytest.mark.soak
 async def test_restore_can_be_repeated_and_taken_back(replicas: Replicas) -> None:
     repository = use_repository(replicas, "repo1-retention-full=1", "repo1-cipher-type=aes-256-cbc", "stanza=shop")
     first = replicas[1]

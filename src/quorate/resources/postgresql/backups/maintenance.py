@@ -70,7 +70,8 @@ def wall_clock_s() -> float:
 class RepositoryMaintainer:
     """Maintains the pgBackRest repository from the primary: checks it, fills WAL gaps and takes backups.
 
-    The callback `query` runs SQL on the primary. All methods raise ResourceProblem.
+    The callback `query` runs SQL on the primary, and `prepare_backup` runs before each backup. All methods raise
+    ResourceProblem.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class RepositoryMaintainer:
         other: DataDirectoryReplacer,
         record: BackupRecordStore,
         query: Callable[[str], Awaitable[Row]],
+        prepare_backup: Callable[[], Awaitable[None]],
     ) -> None:
         self.backups: list[Backup] = []
         """The backups from which the current data can be restored, oldest first."""
@@ -93,6 +95,7 @@ class RepositoryMaintainer:
             record,
             query,
         )
+        self._prepare_backup = prepare_backup
         self._is_gapless = False
         self._check_due_s = self._gaps_due_s = 0.0
         self._backup_lock, self._check_lock = asyncio.Lock(), asyncio.Lock()
@@ -118,6 +121,7 @@ class RepositoryMaintainer:
                 return catalog
             self._require_writer()
             kind = (requested or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
+            await self._prepare_backup()
             await self._repository.run(
                 "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=BACKUP_RESTORE_TIMEOUT_MS
             )

@@ -23,7 +23,7 @@ from quorate.resources.postgresql.backups.option_checks import check_schedules
 from quorate.resources.postgresql.backups.ownership import lacks_newest_backup
 from quorate.resources.postgresql.backups.record import BackupRecord, BackupRecordStore
 from quorate.resources.postgresql.backups.recovery import format_time
-from quorate.resources.postgresql.backups.repository import Repository
+from quorate.resources.postgresql.backups.repository import BACKUP_RESTORE_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.restores import RestoreRunner
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.server.directories import DirectoryManager
@@ -43,6 +43,9 @@ MAX_ARCHIVE_DELAY_S: Final = 300
 REPOSITORY_CHECK_INTERVAL_S: Final = 10.0
 VERIFY_RETRY_DELAY_S: Final = 6 * 3600.0
 BACKUP_SESSION_CONNINFO: Final = "application_name=quorate-backups"
+CHECKPOINT_SESSION_CONNINFO: Final = "application_name=quorate-checkpoint"
+IS_TIMELINE_RECORDED_QUERY: Final = """SELECT timeline_id =
+('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::integer FROM pg_control_checkpoint()"""
 RESTART_REQUIRED_MESSAGE: Final = (
     "there is no archive and no backup until the primary restarts; run `quorate replica restart GROUP`"
 )
@@ -171,7 +174,7 @@ class BackupManager:
         if is_on != "t":
             return RESTART_REQUIRED_MESSAGE
         maintainer = self._maintainer = self._maintainer or RepositoryMaintainer(
-            self._context, self._repository, self.adopter, self._record, self._query
+            self._context, self._repository, self.adopter, self._record, self._query, self._record_timeline
         )
         wrong = check_schedules(self._settings())
         if not self._is_idle:
@@ -202,6 +205,20 @@ class BackupManager:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         finally:
             self._server.disconnect(BACKUP_SESSION_CONNINFO)
+
+    async def _record_timeline(self) -> None:
+        """Force a checkpoint if `pg_control` still has the previous timeline, because pgBackRest then refuses a backup.
+
+        PostgreSQL spreads the first checkpoint after a promotion over minutes.
+        """
+        kind = CHECKPOINT_SESSION_CONNINFO
+        try:
+            if (await self._server.query(IS_TIMELINE_RECORDED_QUERY, kind=kind))[0][0] != "t":
+                await self._server.query("CHECKPOINT", kind=kind, timeout_s=BACKUP_RESTORE_TIMEOUT_MS / 1000)
+        except QueryFailed as problem:
+            raise ResourceFailed(f"the checkpoint before the backup has failed: {problem}") from problem
+        finally:
+            self._server.disconnect(kind)
 
     async def _maintain(self, maintainer: RepositoryMaintainer) -> None:
         pause_s, self._pause_s = (
