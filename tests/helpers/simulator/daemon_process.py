@@ -103,6 +103,9 @@ class SimService:
         machine = self._machine
         if not machine.powered or not self._sentinel_runs() or self.loop is not None:
             return
+        if not machine.running("sentinel"):  # it starts the daemon, and sends the first report
+            machine.when_running("sentinel", self.start)
+            return
         self.generation += 1
         parts = self._options.parts
         membership = parts.membership(

@@ -217,7 +217,9 @@ class SimSentinel:
 
     def member_log(self, log: RaftLogPosition, *, in_use: bool, led: bool) -> None:
         """Let the sentinel process the daemon's report about the log of the node's etcd member."""
-        if self.loop is not None and (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
+        if self.loop is None or not self._machine.running("sentinel"):
+            return  # the daemon repeats it after the next report of the sentinel
+        if (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
             self.loop.set_member_log(log, self._machine.clock(), in_use=in_use, led=led)
             self.step()
 
@@ -240,6 +242,7 @@ class SimSentinel:
         machine, loop = self._machine, self.loop
         if loop is None:
             return
+        assert machine.running("sentinel"), "the simulator lets a stopped sentinel run"
         for output in loop.take_outputs():
             match output:
                 case SendDatagram(node=to, network=network, frame=frame):
