@@ -25,6 +25,7 @@ from quorate.model.cluster.membership import NodeFailureHistory, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeIntent
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.monitoring.availability import Interruption
+from quorate.model.resources.workload import ResourceStatus
 
 BEGAN_S = 1000.0
 DRAIN = Drill(id="d", kind="drain", node=1, requested_s=990.0, state="running", began_s=BEGAN_S, incarnation="1.a")
@@ -49,6 +50,14 @@ def against(cluster: Cluster, kind: DrillKind = "drain") -> list[str]:
         one.code
         for one in drill_violations(cluster.view, replace(DRAIN, kind=kind, resource="r"), DecisionTime(BEGAN_S))
     ]
+
+
+@pytest.mark.parametrize(("ago_s", "codes"), [(899.0, ["drill_without_restart"]), (901.0, [])])
+def test_crash_drill_waits_only_for_the_end_of_the_restart_period(
+    cluster: Cluster, ago_s: float, codes: list[str]
+) -> None:
+    cluster.status(resources={"r": ResourceStatus(state="online", restarts=3, failed_at_s=BEGAN_S - ago_s)})
+    assert against(cluster, "crash") == codes
 
 
 def test_drill_begins_only_if_the_whole_cluster_works_and_no_group_would_stay_offline(cluster: Cluster) -> None:

@@ -65,7 +65,10 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
     if drill.kind == "crash" and (known := view.resources.get(drill.resource)) is not None:
         spec, assigned = known.record, view.assignments.get(known.record.group)
         status = view.group_status(assigned.record) if assigned is not None else None
-        restarts = status.resources[spec.id].restarts if status is not None and spec.id in status.resources else 0
+        state = status.resources.get(spec.id) if status is not None else None
+        restarts = 0 if state is None else state.restarts
+        if state is not None and 0 < spec.restart_period_ms / 1000 <= state.last_failure_age_s(decision_time.wall_s):
+            restarts = 0
         if not spec.restart_action or restarts >= spec.restart_threshold:
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:

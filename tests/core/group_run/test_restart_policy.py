@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorate.core.group_run.resource_tracker import ResourceTracker
 from quorate.core.group_run.restart_policy import (
     RestartCounts,
     apply_restart_policy,
@@ -15,7 +16,7 @@ from quorate.core.group_run.restart_policy import (
     restart_delay_s,
 )
 from quorate.model.resources.resource_type import UINT32_MAX
-from quorate.model.resources.workload import ResourceSpec
+from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 
 def spec(**fields: object) -> ResourceSpec:
@@ -122,3 +123,17 @@ def test_group_leaves_a_node_on_which_transient_failures_never_end() -> None:
     assert requires_failover(
         apply_restart_policy(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed"
     )
+
+
+@pytest.mark.parametrize(
+    ("ago_s", "restart_at", "retry_at"),
+    [(-50.0, None, 485.0), (500.0, None, 485.0), (700.0, None, 35.0), (901.0, 5.0, None)],
+)
+def test_restarts_keep_their_age_when_the_daemon_restarts(
+    ago_s: float, restart_at: float | None, retry_at: float | None
+) -> None:
+    """Otherwise, after each upgrade, the failures of months ago would delay the next restart by up to ten minutes."""
+    tracker = ResourceTracker()
+    tracker.restore(ResourceStatus(state="online", restarts=3, retries=4, failed_at_s=9000.0 - ago_s), 5.0, 9000.0)
+    counts = apply_restart_policy(tracker.counts, spec(), "failed", 5.0, paused=False)
+    assert (counts.restart_at, counts.retry_at) == (restart_at, retry_at)

@@ -200,15 +200,16 @@ class ResourceTracker(MutableState):
     def restore(self, known: ResourceStatus, now: float, wall_s: float) -> None:
         """Restore the resource's state from its last stored status, after a daemon restart.
 
-        The restarts in that status are treated as if they had just happened.
+        The status has no times of restarts, so all of them get the time of the last failure.
         """
+        failed_at = now - known.last_failure_age_s(wall_s)
         retry_at = now + max(known.retry_at_s - max(wall_s, known.failed_at_s), 0.0) if known.retry_at_s else None
         self.counts = RestartCounts(
-            restarts=(now,) * known.restarts,
+            restarts=(failed_at,) * known.restarts,
             no_restart_reason="exhausted" if known.exhausted and known.state in FAILED_STATES else "",
             retry_at=retry_at,
             retries=known.retries,
-            started_at=now,
+            started_at=failed_at,
         )
         self.retry_noted, self.retry_at_s = retry_at, known.retry_at_s
         self.failures, self.last_failure = known.failures, known.last_failure

@@ -402,7 +402,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     state: ResourceState
     detail: str = ""
     restarts: int = 0
-    """The number of restarts on this node within the period, with the one that is planned."""
+    """The number of restarts on this node within the period before the last failure, with the one that is planned."""
     restart_at_s: float = 0.0
     """The Unix time of the next planned restart, or 0.0. Never used for lease decisions."""
     failures: int = 0
@@ -453,6 +453,10 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     def completed_restarts(self) -> int:
         """The number of restarts on this node within the restart period, excluding one that is still pending."""
         return self.restarts - bool(self.restart_at_s)
+
+    def last_failure_age_s(self, wall_s: float) -> float:
+        """Return the seconds from the last failure until the Unix time `wall_s`; 0.0 if that is unknown or negative."""
+        return max(wall_s - self.failed_at_s, 0.0) if self.failed_at_s else 0.0
 
     @property
     def awaits_check(self) -> bool:
