@@ -221,6 +221,8 @@ class RecoveryChecker:
             node.power_off()
             site.at(site.now + 3.0, node.power_on)
         site.wait(2.0)  # the walk back from the machine; a jump of the clocks lets no report of paths age
+        if node.powered:
+            return ""  # its watchdog had reset it, and it has booted meanwhile: nobody confirms that it is off
         loop = site.nodes[reader.node].service.loop
         report = loop.sentinel_report if loop else None
         heard = frozenset(one.peer.node for one in report.heard if not one.silent) if report else frozenset[int]()
