@@ -12,6 +12,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from quorate.control.groups.group import start_group
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.model import keys
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.versions import SoftwareInfo
 
 
@@ -43,6 +44,15 @@ def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -
     assert told.exists()
     line.run("node", "stop", "node2", "--dry-run")
     assert "cannot do without node2 now: no other node can take web" in line.printed[-1]
+
+
+def test_stop_of_a_node_leaves_the_warning_about_votes_to_the_cluster(line: CommandLine) -> None:
+    """Only the cluster knows if the node gives up its vote. The forecast of a failure would warn in each case."""
+    line.do(line.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
+    line.run("node", "stop", "node2", "--dry-run")
+    assert "node3 is not up" in line.printed[-1]
+    assert "[stop_stops_all_groups" in line.printed[-1]
+    assert "no majority" not in line.printed[-1]
 
 
 def test_upgrade_of_no_node_or_an_unknown_node_is_refused_with_the_right_command(line: CommandLine) -> None:

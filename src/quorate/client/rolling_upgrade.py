@@ -321,10 +321,16 @@ def upgrade_order(status: ClusterStatus, names: Collection[str], own_boot_id: st
     return tuple(sorted(ranks, key=ranks.__getitem__))
 
 
-async def find_obstacles(connection: Connection, name: str) -> list[str]:
-    """Return why the cluster cannot do without a node now. May raise Refused or CallFailed."""
+async def find_obstacles(connection: Connection, name: str, *, checks_majority: bool = True) -> list[str]:
+    """Return why the cluster cannot do without a node now. May raise Refused or CallFailed.
+
+    If `checks_majority` is False, the loss of the majority and its effects on groups are left out.
+    """
     status = await connection.send(api.SHOW_CLUSTER())
-    return upgrade_obstacles(status, await connection.send(api.PREVIEW_NODE_LOSS(name)), name)
+    loss = await connection.send(api.PREVIEW_NODE_LOSS(name))
+    if not (checks_majority or loss.keeps_majority):
+        loss = replace(loss, keeps_majority=True, unserved=(), steps=())
+    return upgrade_obstacles(status, loss, name)
 
 
 async def has_node_restarted(connection: Connection, name: str, previous: str) -> bool:

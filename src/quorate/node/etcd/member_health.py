@@ -232,7 +232,7 @@ class MemberHealthTask:
                 others[name] = await self._etcd_client.digest(url, self._context.key_prefix, revision)
             except EtcdError:
                 continue  # that member does not run, or has not reached this revision
-        # A member with forked data can stay below the others' revision for ever, because the guards of writes fail on
+        # A member with diverged data can stay below the others' revision for ever, because the guards of writes fail on
         # it. The others are read first: a member that is only slow then has this revision after it has caught up.
         if own_revision >= revision or await self._etcd_client.caught_up_revision(endpoint) >= revision:
             own = await self._etcd_client.digest(endpoint, self._context.key_prefix, revision)

@@ -373,7 +373,8 @@ def _local_node_name() -> str:
 def _warn_of_obstacles(session: Session, name: str) -> None:
     """Print why a rolling update would wait before this node. They never prevent a stop, which a repair may need."""
     with contextlib.suppress(Refused, CallFailed):  # the stop itself reports these
-        for why in run_blocking(find_obstacles(session.connection, name)):
+        # A node that stops can give up its vote, unlike one that fails. The response to the stop warns about votes.
+        for why in run_blocking(find_obstacles(session.connection, name, checks_majority=False)):
             print_problem(warning("node_is_needed", node=name, why=why))
 
 
