@@ -66,9 +66,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
         spec, assigned = known.record, view.assignments.get(known.record.group)
         status = view.group_status(assigned.record) if assigned is not None else None
         state = status.resources.get(spec.id) if status is not None else None
-        restarts = 0 if state is None else state.restarts
-        if state is not None and 0 < spec.restart_period_ms / 1000 <= state.last_failure_age_s(decision_time.wall_s):
-            restarts = 0
+        restarts = state.restarts if state is not None and state.restarts_still_count(spec, decision_time.wall_s) else 0
         if not spec.restart_action or restarts >= spec.restart_threshold:
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:

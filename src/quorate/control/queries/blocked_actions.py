@@ -32,7 +32,7 @@ def suspended_failover_problems(context: ReadContext) -> list[Problem]:
             "failover_suspended",
             where="cluster",
             until=format_local_time(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
-            nodes=pluralize(found.used, "node"),
+            failures=pluralize(found.used, "node failure"),
             period=f"{found.period_s:.0f}",
             limit=found.limit,
         )

@@ -139,8 +139,7 @@ def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: 
 def _restart_warnings(
     view: ClusterView, resource: ResourceSpec, status: ResourceStatus, wall_s: float
 ) -> list[Problem]:
-    assignment, period_s = get_group_assignment(view, resource.group), resource.restart_period_ms / 1000
-    is_recent = not period_s or wall_s - status.failed_at_s < period_s
+    assignment, is_recent = get_group_assignment(view, resource.group), status.restarts_still_count(resource, wall_s)
     if assignment is None or status.state != "online" or status.completed_restarts < 2 or not is_recent:
         return []
     return [
@@ -176,7 +175,10 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
             _missing_instance_warnings(view, group, wall_s) if group.instances.working < group.instances.wanted else []
         )
     if group.instances is not None:
-        why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
+        owners = {view.assignments[one].record.owner for one in view.assigned_ids(group.id)}
+        cause = _explained_cause(view, replace(group, state="offline"), wall_s) if explains else ""
+        cause = cause or ("its nodes have no lease" if owners & view.observed.lapsed_nodes else "")
+        why = f": {cause}" if cause else ""
         return [
             error("group_not_online", where=where, group=group.name, state=humanize_identifier(group.state), why=why)
         ]

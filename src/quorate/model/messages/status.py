@@ -93,7 +93,7 @@ PROBLEMS: Final[Messages] = {
         remedy="{steps:start the other voters, so that one of them can take the vote}",
     ),
     "failover_suspended": Message(
-        "failover is suspended until {until}: {nodes} failed within {period} s, and the limit is {limit}. No other "
+        "failover is suspended until {until}: {failures} within {period} s, and the limit is {limit}. No other "
         "node is declared down or fenced, and groups do not leave lost nodes",
         cause="If many nodes seem to fail at once, the cause is often the network or a wrong setting. Failovers "
         "do not help against such a cause, and interrupt even more groups.",

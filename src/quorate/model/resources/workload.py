@@ -458,6 +458,10 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
         """Return the seconds from the last failure until the Unix time `wall_s`; 0.0 if that is unknown or negative."""
         return max(wall_s - self.failed_at_s, 0.0) if self.failed_at_s else 0.0
 
+    def restarts_still_count(self, spec: ResourceSpec, wall_s: float) -> bool:
+        """Return True if the restart period of `spec` has not passed since the last failure."""
+        return not spec.restart_period_ms or self.last_failure_age_s(wall_s) < spec.restart_period_ms / 1000
+
     @property
     def awaits_check(self) -> bool:
         """True if the resource is online, but must still pass a health check that has passed in an earlier run."""
