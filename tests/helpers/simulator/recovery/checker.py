@@ -96,7 +96,8 @@ class RecoveryChecker:
         if all(nodes[number].host.leftovers for number in self._able(view, group)):
             return True
         if known is None:
-            return False
+            instances = view.assigned_ids(group)
+            return bool(instances) and all(self._needs_person(view, one) for one in instances)
         owner = nodes[known.record.owner]
         has_watchdog = watchdog_timeout_s(view, known.record.owner, known.record.incarnation) > 0
         lacks_proof = spec.required_proof != "lease" and not has_watchdog
@@ -180,7 +181,10 @@ class RecoveryChecker:
         """Run the command of an alert about an error, if one is due. Return True if a command has run."""
         if (reader := self._reader()) is None:
             return False
-        due = self._alerts.update(reader.view, cluster_status(reader).problems, reader.wall_s, str)
+        problems = cluster_status(reader).problems
+        if unfinished := [one.what for one in problems if one.what.rstrip().endswith(":")]:
+            raise Violation(f"status: these problems lack their cause: {unfinished}")
+        due = self._alerts.update(reader.view, problems, reader.wall_s, str)
         if not any(self._run(reader, alert) for alert in due if alert.severity == "error"):
             return False
         self._alerts, self._commands, self._began_s = AlertTracker(), self._commands + 1, self._site.now
