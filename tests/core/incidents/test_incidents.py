@@ -15,6 +15,7 @@ from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAI
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.fencing import FenceHistory, PowerOffTest
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
 from quorate.model.cluster.membership import (
     CoordinatorRecord,
@@ -119,6 +120,23 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
     ]
     assert incident.began_s == WALL_S + 9.5
     assert not seen.book.in_progress
+
+
+@pytest.mark.parametrize("has_booted", [True, False])
+def test_power_off_test_is_no_incident_if_its_end_arrives_with_the_return_of_the_node(has_booted: bool) -> None:
+    """The tested node itself begins to watch after its boot, and can get both changes at once."""
+    seen, key = Watched(), f"{keys.FENCING}3"
+    test = PowerOffTest(id="t", by=1, level="pdu", at_s=WALL_S, state="running")
+    seen.cluster.put(key, FenceHistory(test=test))
+    seen.book = IncidentRecorder(3) if has_booted else seen.book
+    seen.see(1.0, None)
+    seen.cluster.put(keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.b"))
+    seen.cluster.put(key, FenceHistory(test=replace(test, state="passed")))
+    seen.see(2.0, [keys.member_key(3), key])
+    assert not seen.book.in_progress
+    assert not seen.book.ended
+    seen.down(3, 9.0)
+    assert seen.book.in_progress or seen.book.ended, "a failure after the test is an incident"
 
 
 def test_takeover_that_waited_for_the_expulsion_limit_says_so_and_keeps_the_time_of_the_failure() -> None:

@@ -86,6 +86,9 @@ class IncidentRecorder:
         self._owned: dict[str, Assignment] = {}
         """Each group's assignment at the last call of `update`. These show which groups a lost node owned, even if
         the same change already brought their next assignments."""
+        self._tested: set[int] = set()
+        """The nodes with a power-off test at the last call of `update`. One call can bring both the node's new
+        incarnation and the end of the test."""
         self._resumptions = RegainedLeaseTracker()
         self._coordinator = 0
         self._begun = False
@@ -104,6 +107,8 @@ class IncidentRecorder:
         nodes = view.authority.members.keys() if kept is None else _changed_nodes(kept)
         groups = view.groups.keys() if kept is None else changed_groups(kept)
         resumptions = self._resumptions.poll(view)
+        was_tested = self._tested
+        self._tested = {node for node in view.fence_histories if active_power_off_test(view, node, wall_s)}
         if not self._begun:
             self._begun = True
             self._members = {node: known.record for node, known in view.authority.members.items()}
@@ -118,7 +123,7 @@ class IncidentRecorder:
         leader = view.authority.coordinator.record.node if view.authority.coordinator is not None else 0
         # If the coordinator has formed the cluster again, the other lost nodes belong to its incident.
         for node in sorted(nodes, key=lambda node: (node != leader, node)):
-            self._check_member(view, node, now_s, wall_s)
+            self._check_member(view, node, now_s, wall_s, is_tested=node in was_tested or node in self._tested)
         for node, resumption in resumptions:
             if resumption.is_new_incarnation:
                 self._add_isolation(view, node, resumption, now_s)
@@ -158,7 +163,7 @@ class IncidentRecorder:
 
     # ---------------------------------------------------------------- nodes
 
-    def _check_member(self, view: ClusterView, node: int, now_s: float, wall_s: float) -> None:
+    def _check_member(self, view: ClusterView, node: int, now_s: float, wall_s: float, *, is_tested: bool) -> None:
         known, before = view.authority.members.get(node), self._members.get(node)
         if known is None:
             self._members.pop(node, None)
@@ -180,15 +185,18 @@ class IncidentRecorder:
         if record.state == "up" and record.incarnation == before.incarnation:
             return
         proof = record.proof if record.state == "down" else "replaced"
-        if proof != "released" and not view.node_intent(node).stopping and not self._is_tested(view, node, wall_s):
+        if (
+            proof != "released"
+            and not view.node_intent(node).stopping
+            and not (is_tested and self._is_idle(view, node))
+        ):
             stopped_s = now_s - seconds_since_lease_loss(view, record, self._node, wall_s)
             self._open_for_lost_node(view, before, proof, self._unused_id(known.revision), now_s, stopped_s)
 
-    def _is_tested(self, view: ClusterView, node: int, wall_s: float) -> bool:
-        """Return True if a test of fence devices has powered the node off, and has interrupted no group."""
+    def _is_idle(self, view: ClusterView, node: int) -> bool:
+        """Return True if the loss of the node has interrupted no group."""
         owned = (group for group, now in self._owned.items() if now.owner == node and view.resources_of.get(group))
-        is_idle = not any(should_group_be_online(view.intent(group)) for group in owned)
-        return is_idle and active_power_off_test(view, node, wall_s) is not None
+        return not any(should_group_be_online(view.intent(group)) for group in owned)
 
     def _open_for_lost_node(
         self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float
