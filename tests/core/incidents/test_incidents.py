@@ -124,7 +124,7 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
 
 @pytest.mark.parametrize("has_booted", [True, False])
 def test_power_off_test_is_no_incident_if_its_end_arrives_with_the_return_of_the_node(has_booted: bool) -> None:
-    """The tested node itself begins to watch after its boot, and can get both changes at once."""
+    """After its boot, the tested node can receive its admission and the result in one batch of watch events."""
     seen, key = Watched(), f"{keys.FENCING}3"
     test = PowerOffTest(id="t", by=1, level="pdu", at_s=WALL_S, state="running")
     seen.cluster.put(key, FenceHistory(test=test))
