@@ -15,6 +15,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.api.routes import ROUTES
 from quorate.control.execution import wait
+from quorate.control.queries.status import cluster_status
 from quorate.core.forecast.simulate_owner import is_assignment_satisfied, simulate_assignment
 from quorate.core.view.clones import healthy_instance_nodes
 from quorate.model import keys
@@ -106,6 +107,21 @@ def test_instances_are_one_line_until_somebody_asks(proxy: CommandLine) -> None:
     assert "proxy@node2" in proxy.run("node", "show", "node2")
     assert "proxy@node2/server" in proxy.run("resource", "show", "proxy@node2/server")
     assert "runs" in proxy.run("explain", "resource", "proxy/server")
+
+
+def test_instance_on_a_node_without_a_lease_does_not_count_as_working(proxy: CommandLine) -> None:
+    view = proxy.world.view
+    view.observed = replace(view.observed, lapsed_nodes=frozenset({2}))
+    instances = shown(proxy, "proxy")["instances"]
+    assert (instances["place"], instances["nodes"][1]["detail"]) == ("2 of 3 nodes", "node2 has no lease")
+
+    view.observed = replace(view.observed, lapsed_nodes=frozenset({1, 2, 3}))
+    explained = json.loads(proxy.run("explain", "group", "proxy", "--json"))
+    assert not explained["running"]
+    assert "repair the networks, or start the other nodes" in explained["what_would_help"]
+    assert [one.what for one in cluster_status(proxy.world).problems if one.where == "group.proxy"] == [
+        "group proxy should be online, but is offline: node1 has no lease (node2 has no lease; node3 has no lease)"
+    ]
 
 
 def test_exported_file_has_the_instances_and_changes_nothing(proxy: CommandLine, tmp_path: Path) -> None:

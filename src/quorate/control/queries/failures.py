@@ -175,9 +175,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
             _missing_instance_warnings(view, group, wall_s) if group.instances.working < group.instances.wanted else []
         )
     if group.instances is not None:
-        owners = {view.assignments[one].record.owner for one in view.assigned_ids(group.id)}
         cause = _explained_cause(view, replace(group, state="offline"), wall_s) if explains else ""
-        cause = cause or ("its nodes have no lease" if owners & view.observed.lapsed_nodes else "")
         why = f": {cause}" if cause else ""
         return [
             error("group_not_online", where=where, group=group.name, state=humanize_identifier(group.state), why=why)

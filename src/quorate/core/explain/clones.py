@@ -45,7 +45,8 @@ class CloneSummary(LocalValue):
 
 def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> CloneSummary:
     """Return the state of the instances of a cloned group."""
-    state, intent, working = PlacementState(view, wall_s), view.intent(group.id), healthy_instance_nodes(view, group.id)
+    state, intent, lapsed = PlacementState(view, wall_s), view.intent(group.id), view.observed.lapsed_nodes
+    working = [node for node in healthy_instance_nodes(view, group.id) if node not in lapsed]
     waits = decide_instances(state, group, DecisionTime(wall_s)).waits
     asked = placement_requirements(state, group, runs=False, room=False)
     is_short = len(view.instances.get(group.id, ())) < group.instances
@@ -55,7 +56,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
         is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
         possible += is_meant
         if instance in view.groups and view.owner_is_up(view.assignments[instance].record):
-            is_missing = _is_broken(view, instance) and len(working) < group.instances
+            is_missing = (node in lapsed or _is_broken(view, instance)) and len(working) < group.instances
             why = _describe_instance_problem(view, group, instance, [one for one in waits if one.node == node])
             if is_missing and not why:
                 why = f"the instance on {node_name(view, node)} has failed"
@@ -94,6 +95,8 @@ def _error_of(report: ResourceStatus) -> str:
 
 def _describe_instance_problem(view: ClusterView, group: GroupSpec, instance: str, waits: list[Reason]) -> str:
     now = view.assignments[instance].record
+    if now.owner in view.observed.lapsed_nodes:
+        return f"{node_name(view, now.owner)} has no lease"
     status, members = view.group_status(now), view.resources_of[instance]
     if stopped := [
         spec.name for spec in members.values() if spec.critical and not should_be_online(spec, view.intent(instance))
