@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from in_memory.commands_run import run
-from in_memory.node_in_memory import faces_world
+from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.execution.read_context import ReadContext, format_rfc3339, freeze_context, run_in_thread
 from quorate.control.nodes.pause_drain_stop import pause_node, resume_node
@@ -75,6 +75,13 @@ async def test_status_names_a_damaged_record_until_the_record_can_be_read(tmp_pa
         assert damaged(world) == [key]
         world.view.apply(StorePosition(1, at + 2), [WatchEvent(key, whole.value, at + 2)])
         assert damaged(world) == []
+
+
+async def test_suspended_failover_counts_failures_and_not_nodes(world: NodeInMemory) -> None:
+    history = NodeFailureHistory(last_counted="3.a", expulsions=(world.wall_time_s(),) * 20)
+    await world.put((f"{keys.NODE_FAILURES}3", history))
+    (found,) = (one for one in cluster_status(world).problems if one.code == "failover_suspended")
+    assert ": 20 node failures within" in found.what
 
 
 async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp_path: Path) -> None:
