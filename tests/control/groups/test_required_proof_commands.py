@@ -15,12 +15,13 @@ from quorate.control.groups import group as groups
 from quorate.control.groups.resource_definition import create_resource
 from quorate.control.nodes import evict as evicting
 from quorate.control.nodes.confirm_off import confirm_node_off
+from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group, show_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord, WatchdogStatus
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 from quorate.schema.nodes import ConfirmPowerOffRequest, EvictRequest
@@ -97,6 +98,20 @@ async def test_group_is_shown_as_failed_while_it_waits_for_its_required_proof(
     await run(world, change(priority=3000))
     evict: Command = lambda v, o: evicting.evict_node(v, "node3", EvictRequest(force=True), o)  # noqa: E731
     assert await refused(world, evict) == {"group_waits_for_proof"}
+
+
+async def test_nobody_is_asked_to_confirm_what_the_watchdog_is_about_to_prove(world: NodeInMemory) -> None:
+    await run(world, add)
+    await run(world, lambda view, context: groups.start_group(view, "web", context))
+    await run(world, change(required_proof="watchdog"))
+    await lose(world)
+    assert "required_proof_missing" in problems(world), "the node has armed no watchdog"
+
+    await world.put((keys.node_status_key(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0)))
+    (found,) = (one for one in cluster_status(world).problems if one.code == "group_waits_for_watchdog")
+    assert "required_proof_missing" not in problems(world)
+    assert found.what == "group web does not run: it waits up to 5 s for the watchdog of node3"
+    assert explain_group_view(world, "web").what_would_help == ("wait up to 5 s for the watchdog of node3",)
 
 
 async def test_confirm_off_ends_the_wait_of_a_group_whose_node_was_declared_down(world: NodeInMemory) -> None:

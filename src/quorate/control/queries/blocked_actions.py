@@ -12,6 +12,7 @@ from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.failover.orphaned_resources import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
 from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
+from quorate.core.fencing.watchdog_proof import watchdog_wait_s
 from quorate.core.group_run.unmanaged import unmanaged_report_problems, unmanaged_servers_status
 from quorate.core.membership.expulsion_limit import node_down_rate_limit
 from quorate.core.membership.versions import reported_software
@@ -19,7 +20,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name, proof_sentence
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_name_of_type
-from quorate.model.text.formatting import join_names, pluralize
+from quorate.model.text.formatting import format_time_span, join_names, pluralize
 
 
 def suspended_failover_problems(context: ReadContext) -> list[Problem]:
@@ -47,7 +48,10 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
     found: list[Problem] = []
     for group, known in sorted(view.groups.items(), key=lambda entry: entry[1].record.name):
         name, needed_proof = known.record.name, fencing_shortfall(view, group)
-        if needed_proof is not None:
+        if needed_proof is not None and (wait_s := watchdog_wait_s(view, group)):
+            node, wait = node_name(view, needed_proof.node), format_time_span(wait_s)
+            found.append(error("group_waits_for_watchdog", where=f"group.{name}", group=name, node=node, wait=wait))
+        elif needed_proof is not None:
             found.append(
                 error(
                     "required_proof_missing",

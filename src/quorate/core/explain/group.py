@@ -40,6 +40,7 @@ from quorate.core.failover.lost_owner import decide_cold_start_wait
 from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.failover.on_hold import NO_AUTOSTART_REASON_CODES
 from quorate.core.fencing.required_proof import fencing_shortfall
+from quorate.core.fencing.watchdog_proof import watchdog_wait_s
 from quorate.core.group_run.probation import is_on_probation
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.state import PlacementState
@@ -347,6 +348,9 @@ def _explain_down_owner(
     else:
         sentences[-1] += f", and the group requires the proof {waits.required_proof_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
+        if wait_s := watchdog_wait_s(view, group.id):
+            remedies.append(f"wait up to {format_time_span(wait_s)} for the watchdog of {owner}")
+            return
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         is_ending = assignment.owner in view.observed.ending_nodes
         remedies.append(f"or reboot {owner}: systemctl reboot" if is_ending else f"or start {owner} again")

@@ -25,6 +25,14 @@ def watchdog_timeout_s(view: ClusterView, node: int, incarnation: str) -> float:
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 
 
+def watchdog_wait_s(view: ClusterView, group: str) -> float:
+    """Return the timeout, in seconds, of the watchdog that will give a group its missing proof; 0.0 if none will."""
+    found = fencing_shortfall(view, group)
+    if found is None or (found.proof, found.required_proof_level) != ("lease_over", "watchdog"):
+        return 0.0
+    return watchdog_timeout_s(view, found.node, view.authority.members[found.node].record.incarnation)
+
+
 class WatchdogTimers:
     """The coordinator's timers that say when the watchdog of each lost node has certainly reset it."""
 
@@ -44,10 +52,7 @@ class WatchdogTimers:
             timeout_s = watchdog_timeout_s(view, node, record.incarnation)
             lost = record.state == "down" and record.proof == "lease_over" and timeout_s > 0.0
             groups = groups_awaiting_fencing(view, node) if lost else ()
-            if any(
-                (found := fencing_shortfall(view, group)) and found.required_proof_level == "watchdog"
-                for group in groups
-            ):
+            if any(watchdog_wait_s(view, group) for group in groups):
                 waiting[node, record.incarnation] = timeout_s
         self._begun = {node_incarnation: self._begun.get(node_incarnation, now) for node_incarnation in waiting}
         guards: list[Guard] = []

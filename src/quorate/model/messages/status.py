@@ -420,6 +420,12 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster ignores a damaged record, so an object or a setting is missing.",
         remedy="restore a backup: quorate cluster restore FILE",
     ),
+    "group_waits_for_watchdog": Message(
+        "group {group} does not run: it waits up to {wait} for the watchdog of {node!n}",
+        cause="The node is down, and the group requires the proof 'watchdog'. After the timeout of its watchdog, the "
+        "node has stopped the group or was reset. Then the group fails over.",
+        remedy="wait {wait}. If the group does not start then: quorate explain group {group!q}",
+    ),
     "required_proof_missing": Message(
         "group {group} does not run: it waits for the proof '{proof}' that it has stopped on {node!n}. All "
         "that is known about the node: {known}",
