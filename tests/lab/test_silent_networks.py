@@ -116,7 +116,7 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(cluste
         cluster.lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
         cluster.lab.kill(PREFERRED_NODE, ["daemon"])
-        until("the next daemon runs", lambda: shown(cluster.lab, "status", on=2) is not None)
+        until("the next daemon runs", lambda: bool(shown(cluster.lab, "status", on=2)))
         cluster.restore()
         until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
         assert "1 group was suspended" in "".join(text for own, text in incidents(cluster).items() if own not in known)
