@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from kit_cases import BY_TYPE, options_of, prepare
-from real_nodes.made_labs import namespaced, shown
+from real_nodes.made_labs import namespaced, quorate, shown
 from real_nodes.process_watch import can_run
 from real_nodes.silences import frozen_by_a_silence, listed, open_connection, processes, program_group, until_suspended
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
@@ -116,7 +116,7 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(cluste
         cluster.lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
         cluster.lab.kill(PREFERRED_NODE, ["daemon"])
-        until("the next daemon runs", lambda: bool(shown(cluster.lab, "status", on=2)))
+        until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(cluster.lab, 2, "status").stderr)
         cluster.restore()
         until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
         assert "1 group was suspended" in "".join(text for own, text in incidents(cluster).items() if own not in known)
