@@ -86,7 +86,8 @@ def test_check_notices_a_type_that_acknowledges_too_early(tmp_path: Path) -> Non
     file = tmp_path / "careless.py"
     file.write_text(CARELESS)
     checks = check_replicas(load_type_class(file).manifest, file, OPTIONS, COMMANDS, 70, 1, print)
-    assert "acknowledged changes are missing" in checks[-1].fault
+    (fault,) = (check.fault for check in checks if check.fault)
+    assert "acknowledged changes are missing" in fault
 
 
 def test_interrupted_check_removes_its_machines_and_prints_no_traceback() -> None:
