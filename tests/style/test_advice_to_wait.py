@@ -23,10 +23,15 @@ NO_ADVICE: Final = {"api/query_parameters.py", "output/actions.py", "web/pages/s
 """These modules describe options that wait."""
 
 
+def placeholder(value: ast.expr) -> str:
+    """Return what stands for a value of an f-string. A formatted time span includes its unit."""
+    return "{} s" if ast.unparse(value).startswith("{format_time_span(") else "{}"
+
+
 def texts(node: ast.AST) -> Iterator[str]:
     """Yield each string below `node`, with `{}` for its values. Skip docstrings, help texts, causes and log lines."""
     if isinstance(node, ast.JoinedStr):
-        yield "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
+        yield "".join(str(part.value) if isinstance(part, ast.Constant) else placeholder(part) for part in node.values)
     elif isinstance(node, ast.Constant):
         yield str(node.value)
     elif isinstance(node, ast.BoolOp) and ast.unparse(node.values[-1]) == "'wait'":
