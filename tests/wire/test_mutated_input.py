@@ -45,6 +45,7 @@ from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.problems import Refused
 from quorate.model.quorum.light_witness import LightWitnessRecord
 from quorate.model.quorum.light_witness_address import parse_light_witness_address
@@ -114,7 +115,7 @@ def backup_of(objects: bytes) -> bytes:
     lines = backup_archive.serialize_entries(tuple(entries))
     manifest = BackupManifest(
         format=BACKUP_FORMAT_VERSION, cluster_id="c", cluster_name="alpha", generation=1, revision=7, at="2027",
-        node="n1",
+        node="n1", functional_level=PROTOCOL_RELEASE,
         entries=len(entries), size_bytes=len(lines), sha256=backup_archive.sha256_hex(lines),
     )  # fmt: skip
     return backup_archive.write_archive(manifest, lines)

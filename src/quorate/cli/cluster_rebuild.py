@@ -20,7 +20,6 @@ from quorate.core.validation.proposal import shared_subnets
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, LocalValue, decode, encode, replace
-from quorate.model.cluster.versions import MIN_BACKUP_LEVEL
 from quorate.model.kinds import CLUSTER
 from quorate.model.problems import Problem, Severity, error, has_errors
 from quorate.model.text.formatting import pluralize
@@ -40,8 +39,6 @@ class ClusterRebuild(LocalValue):
         found, level = validate_backup(self.backup, InstalledTypes()), self.backup.manifest.functional_level
         if level > (release := min((facts.release for facts in measured.machines.values()), default=level)):
             found.append(error("backup_newer", where="archive", level=level, current=release))
-        elif level < MIN_BACKUP_LEVEL:
-            found.append(error("backup_older", where="archive", level=level, lowest=MIN_BACKUP_LEVEL))
         if has_errors(found) or measured.unreachable:
             return found
         names = [facts.host_name.partition(".")[0] for facts in measured.machines.values()]

@@ -16,6 +16,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
+from quorate.control.backup.restore_checks import validate_backup
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.group import create_group, delete_group, start_group, stop_group
@@ -37,6 +38,7 @@ from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
 from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
+from quorate.node.daemon.resource_types import InstalledTypes
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
@@ -411,6 +413,31 @@ def with_records(archive: bytes, *records: tuple[str, Value | bytes]) -> bytes:
     lines = serialize_entries(entries)
     manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=sha256_hex(lines))
     return write_archive(manifest, lines)
+
+
+async def test_check_of_a_backup_refuses_a_level_that_a_restore_refuses(world: NodeInMemory) -> None:
+    await alone(world)
+    backup = read_archive(await kept(world), "it")
+    assert validate_backup(backup, InstalledTypes()) == []
+    old = replace(backup, manifest=replace(backup.manifest, functional_level=2))
+    assert [one.code for one in validate_backup(old, InstalledTypes())] == ["backup_older"]
+
+
+async def test_check_of_a_backup_ignores_the_level_in_the_cluster_record_as_a_restore_does(world: NodeInMemory) -> None:
+    """A negative level raised a KeyError (soak part `wrong-input`, seed 918069898)."""
+    await alone(world)
+    await make_group(world, "web")
+    program = ResourceSpec(
+        id="r",
+        name="site",
+        type="generic_application",
+        group=world.group_id("web"),
+        stored_properties={"command_line": "/bin/true", "user": "root"},
+        drift_delay_s=7,
+    )
+    cluster = replace(world.view.cluster_spec, functional_level=-1)
+    archive = with_records(await kept(world), (keys.SPEC_CLUSTER, cluster), (keys.SPEC_RESOURCE + "r", program))
+    assert validate_backup(read_archive(archive, "it"), InstalledTypes()) == []
 
 
 def hostile(world: NodeInMemory) -> tuple[tuple[str, Value], ...]:

@@ -49,7 +49,6 @@ from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, Value, encode, replace
-from quorate.model.cluster.versions import MIN_BACKUP_LEVEL
 from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Put, unchanged_guard
@@ -80,9 +79,6 @@ async def restore(
     if backup.manifest.functional_level > cluster.functional_level:
         level, current = backup.manifest.functional_level, cluster.functional_level
         problems.append(error("backup_newer", where="archive", level=level, current=current))
-    elif backup.manifest.functional_level < MIN_BACKUP_LEVEL:
-        older = backup.manifest.functional_level
-        problems.append(error("backup_older", where="archive", level=older, lowest=MIN_BACKUP_LEVEL))
     view, hold = freeze_context(context).view, hold_for(wanted.of(NODE))
     if request.rebuild:
         request = replace(request, confirmed=True, restore_group_states=True)

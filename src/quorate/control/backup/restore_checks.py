@@ -64,7 +64,7 @@ def validate_backup(backup: Backup, types: TypeCatalogue) -> list[Problem]:
     nodes = [NodeSpec(node=spec.node, name=f"{spec.node}") for spec in wanted.of(NODE)]
     level = ClusterSpec(name="", id="", functional_level=backup.manifest.functional_level)
     view = with_specs(ClusterView(), {key_of(spec): spec for spec in (level, *nodes)})
-    specs = {key: _with_known_nodes(view, spec) for key, spec in wanted.specs.items() if key != keys.SPEC_QUORUM}
+    specs = {key: _as_restored(view, spec) for key, spec in wanted.specs.items() if key != keys.SPEC_QUORUM}
     found = step_problems(wanted, plan(view, specs, context, restores=True))
     return problems + [one for one in found if one.severity is Severity.ERROR]
 
@@ -90,9 +90,12 @@ def validate_rebuild(
     return problems
 
 
-def _with_known_nodes(view: ClusterView, spec: Value) -> Value:
-    """Drop evicted nodes, which a restore leaves out. Weights are not restored, and would need the state of votes."""
-    spec = replace(spec, weight=1) if isinstance(spec, NodeSpec) else spec
+def _as_restored(view: ClusterView, spec: Value) -> Value:
+    """Leave out what a restore leaves out: evicted nodes, the weights of nodes, and the functional level."""
+    if isinstance(spec, NodeSpec):
+        spec = replace(spec, weight=1)
+    elif isinstance(spec, ClusterSpec):
+        spec = replace(spec, functional_level=view.cluster_spec.functional_level)
     return kind_of(spec).translated(
         spec, lambda one, own: own if one.to != "node" or one.by_name or int(own) in view.nodes else None
     )

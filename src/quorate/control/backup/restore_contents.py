@@ -15,6 +15,7 @@ from quorate.model import keys
 from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHECKPOINT_CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, replace
+from quorate.model.cluster.versions import MIN_BACKUP_LEVEL
 from quorate.model.kinds import KINDS, RESOURCE, Kind, kind_of, kind_of_key, name_of
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
@@ -84,8 +85,10 @@ def restorable_entries(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...
 
 
 def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
-    """Decode the objects of a backup. Append to `problems` for each corrupt record or checkpoint."""
+    """Decode the objects of a backup. Append to `problems` if it is too old, and for each corrupt record."""
     wanted = BackupContents()
+    if (level := backup.manifest.functional_level) < MIN_BACKUP_LEVEL:
+        problems.append(error("backup_older", where="archive", level=level, lowest=MIN_BACKUP_LEVEL))
     for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE_PREFIXES)):
         try:
             _read(wanted, entry)

@@ -67,7 +67,7 @@ def functional_level(view: ClusterView) -> int:
 
 def properties_added_after(kind: str, names: Iterable[str], release: int) -> list[str]:
     """Return those properties in `names` that were added to the object type `kind` after `release`."""
-    return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), 0)]
+    return [name for name in names if release < PROPERTY_FUNCTIONAL_LEVELS.get((kind, name), release)]
 
 
 def functional_level_problems(view: ClusterView, kind: str, names: Iterable[str]) -> list[Problem]:
