@@ -8,16 +8,18 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.messages import Peer, PeerObservation
+from quorate.core.authority.expiry_reports import ExpiryReports
+from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT_TIMINGS, WIDE_TIMINGS, Timings
 from quorate.core.incidents.lease_expiry import LEASE_REGAIN_REPORT_DELAY_S, LeaseExpiryTracker, suspension_downtime_s
+from quorate.core.incidents.lease_history import LeaseHistory
 from quorate.core.timings.member_timings import is_profile_applied, must_restart_member
 from quorate.core.timings.suspend_limits import suspend_obstacle, with_node_liveness
 from quorate.core.timings.timing_advice import max_takeover_delay_s, short_lease_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus
+from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus, LeaseGapReport
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
@@ -155,6 +157,49 @@ def test_daemon_that_starts_after_the_expiry_still_reports_the_interrupted_group
     resumption = written(cluster, lapses, 9.6 + LEASE_REGAIN_REPORT_DELAY_S).resumption
     assert resumption is not None
     assert (resumption.frozen, resumption.killed) == (("calm",), ("strict",))
+
+
+def first_report_after_an_outage(now: float) -> SentinelReport:
+    """Return what a daemon gets if it connects at `now`. The lease was lost from 9.0 to 11.6 s."""
+    silent = PeerObservation(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, lease_until=9.0, heard=(silent,))
+    heard = replace(lapsed, heard=(silent._replace(silent=False),))
+    kept = ExpiryReports()
+    for report in (
+        replace(lapsed, now=3.0, lapsed_at=3.0, lease_until=3.0, suspended=()),  # an earlier expiry
+        replace(heard, now=4.0, lapsed_at=3.0),
+        replace(lapsed, now=9.0, suspended=("calm", "strict")),
+        replace(lapsed, now=10.0, suspended=("calm",)),
+        replace(heard, now=11.2, suspended=("calm",)),
+        replace(heard, now=11.4, suspended=("calm",)),
+        replace(heard, now=11.6, lease_until=13.0),
+        last := replace(heard, now=now, lease_until=now + 1),
+    ):
+        kept.add(report)
+    return replace(last, expiry_reports=kept.recent(now))
+
+
+def started_daemon(cluster: Cluster, now: float, wall_s: float) -> LeaseExpiryTracker:
+    lapses, report = LeaseExpiryTracker(2, cluster.view, int), first_report_after_an_outage(now)
+    if (expiry := LeaseHistory(2, cluster.view).add_report(report, now, wall_s, DEFAULT_TIMINGS.lease_s)) is not None:
+        lapses.add_expiry(expiry)
+    lapses.handle_report(report, wall_s)
+    return lapses
+
+
+def test_daemon_that_starts_after_the_outage_reports_it_unless_a_previous_daemon_has() -> None:
+    cluster = with_groups()
+    status = written(cluster, started_daemon(cluster, 14.0, WALL_S + 14.0), 14.0)
+    assert status.resumption == LeaseGapReport(
+        at_s=WALL_S + 11.6, ago_ms=2400, suspended_ms=2600, since_heard_ms=4000, silent_ms=3600,
+        frozen=("calm",), killed=("strict",),
+    )  # fmt: skip
+    assert [(one.at_s, one.silent_nodes, one.has_daemon_restarted) for one in status.expiries] == [
+        (WALL_S + 9.0, (1,), True)
+    ]
+    assert started_daemon(cluster, 20.0, WALL_S + 20.003).status(20.0, WALL_S + 20.003) is None
+    stepped_s = WALL_S + 5000.0
+    assert started_daemon(cluster, 100.0, stepped_s).status(100.0, stepped_s) is None
 
 
 @pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stalled")])

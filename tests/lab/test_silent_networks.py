@@ -110,16 +110,27 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
 
 
 @pytest.mark.soak
-def test_incident_names_cause_and_group_although_the_daemon_has_restarted(cluster: Cluster) -> None:
+@pytest.mark.parametrize("next_daemon_starts", ["during the outage", "after the outage"])
+def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
+    cluster: Cluster, next_daemon_starts: str
+) -> None:
+    def new_summaries() -> str:
+        return "".join(text for own, text in incidents(cluster).items() if own not in known)
+
     with under_watch(cluster):
-        known = incidents(cluster)
-        cluster.lab.partition_all()
+        known, kept, lab = incidents(cluster), server(cluster), cluster.lab
+        lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
-        cluster.lab.kill(PREFERRED_NODE, ["daemon"])
-        until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(cluster.lab, 2, "status").stderr)
+        if next_daemon_starts == "after the outage":
+            lab.freeze(PREFERRED_NODE, "daemon")
+            lab.heal()
+            until("the group resumes", lambda: can_run(kept))
+        lab.kill(PREFERRED_NODE, ["daemon"])
+        if next_daemon_starts == "during the outage":
+            until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(lab, 2, "status").stderr)
         cluster.restore()
-        until("the incident is recorded", lambda: bool(incidents(cluster).keys() - known.keys()))
-        assert "1 group was suspended" in "".join(text for own, text in incidents(cluster).items() if own not in known)
+        until("the incident is recorded", lambda: bool(new_summaries()))
+        assert "1 group was suspended" in new_summaries()
         timeline = listed(cluster, "node1", "timeline", "incident", "show")
         assert any(one["node"] == PREFERRED_NODE and "restart of its daemon" in one["what"] for one in timeline)
 

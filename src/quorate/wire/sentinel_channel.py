@@ -247,7 +247,9 @@ _TAGS_OF_1_X: Final[dict[type, str]] = {
     DaemonExiting: "ServiceEnds",
     ProcessListReport: "Processes",
 }
-_FIELDS_AFTER_1_X: Final = frozenset({"keeps_running", "peers_kept_running", "pair_signals", "links_due_at"})
+_FIELDS_AFTER_1_X: Final = frozenset(
+    {"keeps_running", "peers_kept_running", "pair_signals", "links_due_at", "expiry_reports"}
+)
 """These fields are sent only if they are set, because a process of 1.x rejects them."""
 
 
@@ -303,7 +305,8 @@ def decode(line: bytes) -> ToSentinel | ToDaemon:
         if kind in _EXACT and (set(raw) ^ set(kind.__slots__)) - _FIELDS_AFTER_1_X:
             raise ChannelProtocolError(f"the message {tag!r} has the fields of another release")
         if kind is SentinelReport:
-            raw["heard"] = [*map(_heard, raw["heard"])]
+            for report in (raw, *dict(raw).get("expiry_reports", ())):
+                report["heard"] = [*map(_heard, report["heard"])]
         message: ToSentinel | ToDaemon = msgspec.convert(raw, kind, str_keys=True)
     except (*DECODING_ERRORS, TypeError, KeyError, ArithmeticError) as problem:
         raise ChannelProtocolError(str(problem)) from problem

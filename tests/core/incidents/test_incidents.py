@@ -211,7 +211,8 @@ def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> N
     assert not other.ended
 
 
-def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes() -> None:
+@pytest.mark.parametrize("killed", [("g",), ()], ids=["the daemon knew its groups", "the daemon has restarted"])
+def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes(killed: tuple[str, ...]) -> None:
     seen = Watched()
     cluster = seen.cluster
     cluster.resource("r", "g", can_be_suspended=True)
@@ -225,7 +226,7 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
         back = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
         cluster.put(
             keys.node_status_key(node, "lapses"),
-            LeaseExpiryStatus(resumption=replace(back, killed=("g",) * (node == 2))),
+            LeaseExpiryStatus(resumption=replace(back, killed=killed * (node == 2))),
         )
         seen.see(80.5, [keys.node_status_key(node, "lapses")])
     assert seen.one().summary.startswith("all networks were down for 71.0 s; group g is online on node ")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import typing
 
 import pytest
@@ -123,7 +124,7 @@ PATH = st.builds(
 )
 MESSAGES = {
     SentinelDesiredState: ORDER,
-    SentinelReport: REPORT,
+    SentinelReport: REPORT | st.builds(dataclasses.replace, REPORT, expiry_reports=st.tuples(REPORT, REPORT)),
     RenewLease: st.builds(RenewLease, st.text(), st.integers(0), TIME),
     DaemonKeepalive: st.builds(DaemonKeepalive),
     SetPairSignal: st.builds(SetPairSignal, st.text()),

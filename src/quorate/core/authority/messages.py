@@ -217,6 +217,13 @@ class SentinelReport:
     """Each reachable node that has a `Heartbeat.pair_signal`, with that signal."""
     links_due_at: float = 0.0
     """Until when other nodes may still return from an outage (design §4, rule 16); 0.0 if no lease has expired."""
+    expiry_reports: tuple[SentinelReport, ...] = ()
+    """Earlier reports about the last lease expiry. Only the first report to a newly connected daemon contains them."""
+
+    @property
+    def is_alone(self) -> bool:
+        """True if the heartbeats of all known peers are missing."""
+        return bool(self.heard) and all(one.silent for one in self.heard)
 
     @property
     def runs_without_lease(self) -> bool:

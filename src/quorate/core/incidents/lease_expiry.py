@@ -27,6 +27,8 @@ from quorate.model.resources.workload import should_group_be_online
 
 LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
+SAME_EXPIRY_S: Final = 0.1
+"""Two daemons of a node calculate slightly different wall-clock times for one expiry. Every lease is longer."""
 
 
 class _Lapse(MutableState):
@@ -72,7 +74,12 @@ class LeaseExpiryTracker:
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(NodePause(kind="stall", at_s=round(wall_s, 3), length_ms=to_ms(report.stalled_s)))
         self._stalled_at, self._lease_until = report.stalled_at, report.lease_until
-        is_alone = bool(report.heard) and all(one.silent for one in report.heard)
+        for earlier in report.expiry_reports:
+            self._track_lapse(earlier, knows_groups=False)
+        self._track_lapse(report, knows_groups=bool(self._view.authority.members))
+
+    def _track_lapse(self, report: SentinelReport, *, knows_groups: bool) -> None:
+        is_alone = report.is_alone
         if not is_alone or self._received_when_alone is None:
             self._received_when_alone = self._received_packets() if is_alone else None
         if has_lapsed(report) and (self._last is None or self._last.since != report.lapsed_at):
@@ -83,7 +90,7 @@ class LeaseExpiryTracker:
                 since=report.lapsed_at,
                 last_heard_at=max(one.at for one in report.heard) if is_silence else 0.0,
                 boots=frozenset(one.boot_id for one in report.heard),
-                owned=self._owned_groups(report.incarnation) if self._view.authority.members else None,
+                owned=self._owned_groups(report.incarnation) if knows_groups else None,
                 stalled_since=stalled_since if has_stalled and stalled_since < report.lapsed_at else 0.0,
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
@@ -111,6 +118,8 @@ class LeaseExpiryTracker:
         """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
         known = self._view.lapses.get(self._node)
         written, last = known.record if known is not None else LeaseExpiryStatus(), self._last
+        if last is not None and last.owned is None and _is_stored(last, written.resumption, wall_s - now):
+            last = self._last = None
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
             if made.silent_ms and any(not has_exceeded_suspend_limit(self._view, group, made) for group in made.killed):
@@ -122,7 +131,9 @@ class LeaseExpiryTracker:
             else:
                 resumption = replace(last.resumption, ago_ms=to_ms(now - last.resumed_at))
         self._pauses = [one for one in self._pauses if one not in written.pauses]
-        self._expiries = [one for one in self._expiries if one not in written.expiries]
+        self._expiries = [
+            one for one in self._expiries if all(abs(one.at_s - old.at_s) > SAME_EXPIRY_S for old in written.expiries)
+        ]
         has_expiries = bool(self._expiries) and now < self._lease_until  # a renewal must not wait behind this write
         if not (self._pauses or has_expiries) and resumption == written.resumption:
             return None
@@ -166,6 +177,11 @@ class LeaseExpiryTracker:
             and view.resources_of.get(group)
             and should_group_be_online(view.intent(group))
         )
+
+
+def _is_stored(lapse: _Lapse, stored: LeaseGapReport | None, boot_wall_s: float) -> bool:
+    """Return True if a previous daemon has reported this period. `boot_wall_s` is the wall-clock time of the boot."""
+    return stored is not None and abs(stored.at_s - boot_wall_s - lapse.resumed_at) <= SAME_EXPIRY_S
 
 
 class RegainedLeaseTracker:

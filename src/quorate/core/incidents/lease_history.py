@@ -62,13 +62,14 @@ class LeaseHistory:
 
         `lease_s` is the length of this node's lease, which can differ from the cluster's setting.
         """
-        # A previous daemon cannot have stored an expiry that still lasts: it needs a lease for that.
-        is_known = self._reports[-1][0].lapsed_at == report.lapsed_at if self._reports else not has_lapsed(report)
+        # The first report can show an expiry that a previous daemon has stored. `LeaseExpiryTracker` then drops it.
+        first = next(filter(has_lapsed, (*report.expiry_reports, report)), None)
+        is_known = self._reports[-1][0].lapsed_at == report.lapsed_at if self._reports else first is None
         is_new = bool(report.lapsed_at) and not is_known
         known = self._view.authority.coordinator
         self._reports.append((report, now))
         self._arrivals.append(_Arrival(report.now, now, known.record.node if known is not None else 0))
-        expiry = self._expiry(report, wall_s - (now - report.lapsed_at), lease_s) if is_new else None
+        expiry = self._expiry(first or report, wall_s - (now - report.lapsed_at), lease_s) if is_new else None
         oldest = report.now - max(lease_s, MIN_HISTORY_S)
         while self._arrivals and self._arrivals[0].received_at < oldest:
             self._arrivals.popleft()

@@ -305,9 +305,10 @@ class IncidentRecorder:
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
-                known.add_killed_groups(
-                    view, node, resumption, now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000
-                )
+                # A daemon that started without a lease does not know which groups its node had.
+                owned = tuple(group for group, one in known.affected_groups.items() if one.previous == node)
+                lapsed_s = now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000
+                known.add_killed_groups(view, node, replace(resumption, killed=resumption.killed or owned), lapsed_s)
                 if known.resumed.keys() >= set(known.lost):
                     known.cause = "suspension"
 

@@ -7,9 +7,10 @@ commands to freeze or terminate resources. There is no I/O here, so the simulato
 from __future__ import annotations
 
 from collections.abc import Container, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from quorate.core.authority.expiry_reports import ExpiryReports
 from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
 from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
 from quorate.core.authority.messages import (
@@ -145,6 +146,7 @@ class SentinelLoop:
         """The end time and duration of this process's last long stall."""
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
+        self._expiry_reports = ExpiryReports()
         self._daemon_progress_at = now
         self._heard: dict[tuple[int, str], ReceivedFrame] = {}
         """For each node and network, the last datagram that proved the node alive."""
@@ -479,37 +481,38 @@ class SentinelLoop:
             pair_signal=self.pair_signal,
         )
 
-    def _report(self, now: float, *, with_order: bool = False) -> None:
+    def _report(self, now: float, *, is_first: bool = False) -> None:
         self._reported_at = now
         lease, heard = self.lease, self.links.heard(now)
-        self._outputs.append(
-            SentinelReport(
-                serial=lease.order.serial,
-                now=now,
-                incarnation=lease.order.incarnation,
-                lease_until=lease.lease_until,
-                ended=lease.ended,
-                released_epoch=lease.released_epoch,
-                acting=lease.acting(now),
-                heard=_summarize_peers(heard, self.links, self.lease, self.exchange, self.paces, now),
-                silent=self.links.unreachable_peers(now),
-                unsettled=lease.order.unsettled,
-                watchdog_s=self.watchdog_s,
-                order=lease.order if with_order else None,
-                lapsed_at=lease.lapsed_at,
-                links_due_at=lease.links_due_at,
-                stalled_at=self._stall[0],
-                stalled_s=self._stall[1],
-                suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),
-                keeps_running=lease.keeps_running(now),
-                peers_kept_running=tuple(peer.node for peer, beat in heard.items() if beat.keeps_running),
-                pair_signals=tuple((peer.node, beat.pair_signal) for peer, beat in heard.items() if beat.pair_signal),
-            )
+        report = SentinelReport(
+            serial=lease.order.serial,
+            now=now,
+            incarnation=lease.order.incarnation,
+            lease_until=lease.lease_until,
+            ended=lease.ended,
+            released_epoch=lease.released_epoch,
+            acting=lease.acting(now),
+            heard=_summarize_peers(heard, self.links, self.lease, self.exchange, self.paces, now),
+            silent=self.links.unreachable_peers(now),
+            unsettled=lease.order.unsettled,
+            watchdog_s=self.watchdog_s,
+            lapsed_at=lease.lapsed_at,
+            links_due_at=lease.links_due_at,
+            stalled_at=self._stall[0],
+            stalled_s=self._stall[1],
+            suspended=None if lease.suspension is None else tuple(sorted(lease.suspension.groups)),
+            keeps_running=lease.keeps_running(now),
+            peers_kept_running=tuple(peer.node for peer, beat in heard.items() if beat.keeps_running),
+            pair_signals=tuple((peer.node, beat.pair_signal) for peer, beat in heard.items() if beat.pair_signal),
         )
+        self._expiry_reports.add(report)
+        if is_first:
+            report = replace(report, order=lease.order, expiry_reports=self._expiry_reports.recent(now))
+        self._outputs.append(report)
 
     def report_now(self, now: float) -> None:
         """Queue a status report for a newly connected daemon. Include the previous daemon's last instructions."""
-        self._report(now, with_order=True)
+        self._report(now, is_first=True)
 
 
 def _summarize_peers(
