@@ -110,8 +110,8 @@ async def test_nobody_is_asked_to_confirm_what_the_watchdog_is_about_to_prove(wo
     await world.put((keys.node_status_key(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0)))
     (found,) = (one for one in cluster_status(world).problems if one.code == "group_waits_for_watchdog")
     assert "required_proof_missing" not in problems(world)
-    assert found.what == "group web does not run: it waits up to 5 s for the watchdog of node3"
-    assert explain_group_view(world, "web").what_would_help == ("wait up to 5 s for the watchdog of node3",)
+    assert found.what == "group web does not run: it waits up to 5 s for the watchdog timeout of node3"
+    assert explain_group_view(world, "web").what_would_help == ("wait up to 5 s for the watchdog timeout of node3",)
 
 
 async def test_confirm_off_ends_the_wait_of_a_group_whose_node_was_declared_down(world: NodeInMemory) -> None:

@@ -349,7 +349,7 @@ def _explain_down_owner(
         sentences[-1] += f", and the group requires the proof {waits.required_proof_level!r} that it has stopped there"
         sentences.append(f"all that is known about {owner}: {proof_sentence(waits.proof)}")
         if wait_s := watchdog_wait_s(view, group.id):
-            remedies.append(f"wait up to {format_time_span(wait_s)} for the watchdog of {owner}")
+            remedies.append(f"wait up to {format_time_span(wait_s)} for the watchdog timeout of {owner}")
             return
         remedies.append(f"if {owner} is certainly off, confirm it: quorate node confirm-off {owner}")
         is_ending = assignment.owner in view.observed.ending_nodes

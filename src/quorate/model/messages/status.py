@@ -421,7 +421,7 @@ PROBLEMS: Final[Messages] = {
         remedy="restore a backup: quorate cluster restore FILE",
     ),
     "group_waits_for_watchdog": Message(
-        "group {group} does not run: it waits up to {wait} for the watchdog of {node!n}",
+        "group {group} does not run: it waits up to {wait} for the watchdog timeout of {node!n}",
         cause="The node is down, and the group requires the proof 'watchdog'. After the timeout of its watchdog, the "
         "node has stopped the group or was reset. Then the group fails over.",
         remedy="wait {wait}. If the group does not start then: quorate explain group {group!q}",
