@@ -48,6 +48,7 @@ class RecoveryChecker:
         self._commands = 0
         self._has_failed = self._has_waited = False
         self._began_s = site.now
+        self._epoch_seen_at_s: dict[int, float] = {}
 
     def demand_service(self) -> None:
         """Let the cluster run until it serves and is at rest. Raises Violation."""
@@ -114,10 +115,15 @@ class RecoveryChecker:
         return any(loop.view.authority.expulsions_left == 0 for loop in self._site.daemons().values())
 
     def _watchdog_runs(self, view: ClusterView) -> bool:
-        """Return True if the coordinator may be counting the timeout of a watchdog, on a clock that does not jump."""
+        """Return True if the coordinator may be counting the timeout of a watchdog, on a clock that does not jump.
+
+        A new coordinator counts from the start again.
+        """
+        wall_s, coordinator = self._site.timeline.wall_s, view.authority.coordinator
+        epoch_s = self._epoch_seen_at_s.setdefault(coordinator.record.epoch if coordinator else 0, wall_s)
         owners = (view.authority.members.get(known.record.owner) for known in view.assignments.values())
         since_s = [one.record.at_s for one in owners if one and one.record.proof == "lease_over"]
-        return any(self._site.timeline.wall_s < at_s + 2 * self._site.options.watchdog_s for at_s in since_s)
+        return any(wall_s < max(at_s, epoch_s) + 2 * self._site.options.watchdog_s for at_s in since_s)
 
     # ---------------------------------------------------------------- the bound (docs/reference/timings.md)
 
