@@ -36,9 +36,10 @@ class ClusterRebuild(LocalValue):
 
     def problems(self, measured: Measurements) -> list[Problem]:
         """Return everything that the restore would refuse or lose on these machines."""
-        found, level = validate_backup(self.backup, InstalledTypes()), self.backup.manifest.functional_level
-        if level > (release := min((facts.release for facts in measured.machines.values()), default=level)):
-            found.append(error("backup_newer", where="archive", level=level, current=release))
+        releases = (facts.release for facts in measured.machines.values())
+        found = validate_backup(
+            self.backup, InstalledTypes(), min(releases, default=self.backup.manifest.functional_level)
+        )
         if has_errors(found) or measured.unreachable:
             return found
         names = [facts.host_name.partition(".")[0] for facts in measured.machines.values()]

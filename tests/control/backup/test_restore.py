@@ -419,8 +419,9 @@ async def test_check_of_a_backup_refuses_a_level_that_a_restore_refuses(world: N
     await alone(world)
     backup = read_archive(await kept(world), "it")
     assert validate_backup(backup, InstalledTypes()) == []
-    old = replace(backup, manifest=replace(backup.manifest, functional_level=2))
-    assert [one.code for one in validate_backup(old, InstalledTypes())] == ["backup_older"]
+    for level, code in ((2, "backup_older"), (99, "backup_newer")):
+        other = replace(backup, manifest=replace(backup.manifest, functional_level=level))
+        assert [one.code for one in validate_backup(other, InstalledTypes())] == [code]
 
 
 async def test_check_of_a_backup_ignores_the_level_in_the_cluster_record_as_a_restore_does(world: NodeInMemory) -> None:

@@ -10,7 +10,7 @@ import contextlib
 from typing import Final, Literal
 
 from quorate.control.backup.rebuild import begin_rebuild, hold_for, not_new_problems
-from quorate.control.backup.restore_checks import BackupTypes, step_problems
+from quorate.control.backup.restore_checks import BackupTypes, newer_backup_problems, step_problems
 from quorate.control.backup.restore_contents import BackupContents, read_contents
 from quorate.control.backup.restore_mapping import correct, map_to_cluster
 from quorate.control.backup.restore_plan import (
@@ -76,9 +76,7 @@ async def restore(
     # Read the archive in a thread: it can be large, and a blocked daemon would count as hung.
     backup, wanted, problems = await in_thread(_read, request.archive)
     same = cluster.id == backup.manifest.cluster_id
-    if backup.manifest.functional_level > cluster.functional_level:
-        level, current = backup.manifest.functional_level, cluster.functional_level
-        problems.append(error("backup_newer", where="archive", level=level, current=current))
+    problems += newer_backup_problems(backup, cluster.functional_level)
     view, hold = freeze_context(context).view, hold_for(wanted.of(NODE))
     if request.rebuild:
         request = replace(request, confirmed=True, restore_group_states=True)

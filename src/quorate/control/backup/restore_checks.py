@@ -21,8 +21,9 @@ from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.base import Value, replace
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE, key_of, kind_of
-from quorate.model.problems import Problem, Severity, has_errors, warning
+from quorate.model.problems import Problem, Severity, error, has_errors, warning
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import unit_name_of_type
 from quorate.ports.secret_keys import SecretKeys
@@ -53,9 +54,12 @@ class BackupTypes:
         return found if isinstance(found, Manifest) else None
 
 
-def validate_backup(backup: Backup, types: TypeCatalogue) -> list[Problem]:
-    """Return what would prevent the restore of a backup into a new cluster with the same nodes. Runs no custom code."""
-    problems = list[Problem]()
+def validate_backup(backup: Backup, types: TypeCatalogue, release: int = PROTOCOL_RELEASE) -> list[Problem]:
+    """Return what would prevent the restore of a backup into a new cluster with the same nodes. Runs no custom code.
+
+    `release` is the oldest release on these nodes.
+    """
+    problems = newer_backup_problems(backup, release)
     wanted = read_contents(backup, problems)
     if has_errors(problems):
         return problems
@@ -67,6 +71,12 @@ def validate_backup(backup: Backup, types: TypeCatalogue) -> list[Problem]:
     specs = {key: _as_restored(view, spec) for key, spec in wanted.specs.items() if key != keys.SPEC_QUORUM}
     found = step_problems(wanted, plan(view, specs, context, restores=True))
     return problems + [one for one in found if one.severity is Severity.ERROR]
+
+
+def newer_backup_problems(backup: Backup, level: int) -> list[Problem]:
+    """Return an error if the backup has a higher functional level than `level`."""
+    needed = backup.manifest.functional_level
+    return [error("backup_newer", where="archive", level=needed, current=level)] if needed > level else []
 
 
 def validate_rebuild(

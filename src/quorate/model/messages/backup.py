@@ -30,9 +30,9 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a directory that you can write to",
     ),
     "backup_newer": Message(
-        "the backup has functional level {level}, but this cluster has level {current}",
+        "the backup has functional level {level}, but only level {current} is available here",
         cause="The backup comes from a newer release and can contain settings that this cluster does not know.",
-        remedy="upgrade this cluster first: quorate cluster upgrade-level",
+        remedy="first upgrade Quorate on all nodes, and run: quorate cluster upgrade-level",
     ),
     "backup_node_without_machine": Message(
         "no machine has the name of {node!n} of the backup, so its settings are left out",
