@@ -70,3 +70,9 @@ def test_status_explains_only_the_first_of_very_many_groups_that_do_not_run() ->
     problems = cluster_status(after("3 nodes", *groups, "the power of n3 fails")).problems
     told = ["the priority is 0" in one.what for one in problems if one.code == "group_not_online"]
     assert told == [True] * MAX_GROUPS_TO_DIAGNOSE + [False] * 2
+
+
+@pytest.mark.parametrize(("name", "count"), [("dns", 1), ("DNS@n3", 1), ("a", 0)])
+def test_incidents_of_a_cloned_group_include_the_loss_of_an_instance(name: str, count: int) -> None:
+    stage = after("3 nodes", "group a on n1", "group dns instances=all", "the power of n3 fails", "1 min pass")
+    assert list_incidents(stage, UNPAGINATED_REQUEST, name).total == count

@@ -633,3 +633,18 @@ def test_power_loss_of_all_nodes_is_one_incident_whichever_node_forms_the_cluste
     seen.said("g", 10.3)
     seen.see(30.0, [])
     assert seen.one().nodes == (1, 2, 3)
+
+
+def test_group_keeps_its_previous_owner_if_its_next_owner_belongs_to_the_same_incident() -> None:
+    """When the cluster forms again, a group can be assigned to a node that is declared down a moment later."""
+    seen = Watched()
+    cluster = seen.cluster
+    for node in (2, 3):
+        again = MemberRecord(node=node, state="up", incarnation=f"{node}.b", at_s=WALL_S + 80, stopped_at_s=WALL_S + 10)
+        cluster.put(keys.member_key(node), again)
+        seen.see(80.0, [keys.member_key(node)])
+        cluster.assigned(3, number=node)
+        seen.see(80.0, [keys.ASSIGNMENT + "g"])
+    seen.said("g", 80.2)
+    seen.see(100.0, [])
+    assert [(one.previous_owner, one.owner, one.outcome) for one in seen.one().groups] == [(2, 3, "online")]

@@ -10,7 +10,7 @@ from quorate.core.incidents.interruptions import EndedInterruption, Interruption
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
-from quorate.model.cluster.membership import SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.monitoring.availability import GroupAvailability, Interruption
 from quorate.model.records import StorePosition, WatchEvent
@@ -156,3 +156,67 @@ def test_move_that_has_ended_is_not_the_cause_of_a_later_interruption() -> None:
         recorder.update(cluster.view, [keys.group_status_key(2, "g")], at_s)
     assert recorder.ended == [EndedInterruption("g", Interruption(since_s=20.0, cause="planned_move"), 21.0)]
     assert recorder.open == {"g": Interruption(since_s=90.0, cause="other")}
+
+
+def with_clone() -> tuple[Cluster, InterruptionRecorder]:
+    """Return a cluster in which the cloned group c has worked on all three nodes since second 8."""
+    cluster, recorder = Cluster(), InterruptionRecorder()
+    cluster.group("c", instances=3)
+    cluster.resource("c-r", "c", can_be_cloned=True)
+    for node in (1, 2, 3):
+        cluster.assigned(node, f"c@{node}")
+        cluster.status(f"c@{node}", changed_at_s=8.0)
+    recorder.update(cluster.view, None, 10.0)
+    return cluster, recorder
+
+
+def resumes(cluster: Cluster, recorder: InterruptionRecorder, node: int, since_s: float, until_s: float) -> None:
+    length_ms = round(1000 * (until_s - since_s))
+    back = LeaseGapReport(at_s=until_s, ago_ms=0, suspended_ms=length_ms, frozen=(f"c@{node}",))
+    cluster.put(key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=back))
+    recorder.update(cluster.view, [key], until_s)
+
+
+def downtime_of_clone(recorder: InterruptionRecorder) -> list[tuple[str, float, float]]:
+    ended = (one for one in recorder.ended if one.group == "c")
+    return [(one.interruption.cause, one.interruption.since_s, one.until_s) for one in ended]
+
+
+def test_cloned_group_is_down_while_all_its_instances_are_suspended() -> None:
+    cluster, recorder = with_clone()
+    resumes(cluster, recorder, 1, 20.0, 30.0)
+    resumes(cluster, recorder, 2, 21.0, 31.0)
+    assert downtime_of_clone(recorder) == []
+    resumes(cluster, recorder, 3, 20.5, 32.0)
+    resumes(cluster, recorder, 3, 40.0, 45.0)
+    assert downtime_of_clone(recorder) == [("suspension", 21.0, 30.0)]
+
+
+@pytest.mark.parametrize(("stopped_s", "downtime"), [(22.0, [("suspension", 22.0, 30.0)]), (33.0, [])])
+def test_instance_on_a_node_that_never_returns_has_served_until_that_node_stopped(
+    stopped_s: float, downtime: list[tuple[str, float, float]]
+) -> None:
+    cluster, recorder = with_clone()
+    resumes(cluster, recorder, 1, 20.0, 30.0)
+    resumes(cluster, recorder, 2, 20.0, 30.0)
+    lost = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over", at_s=40.0, stopped_at_s=stopped_s)
+    cluster.put(keys.member_key(3), lost)
+    recorder.update(cluster.view, [keys.member_key(3)], 40.0)
+    assert downtime_of_clone(recorder) == downtime
+
+
+def test_cloned_group_whose_nodes_all_join_again_is_down_since_the_last_of_them_stopped() -> None:
+    cluster, recorder = with_clone()
+    for node in (1, 2, 3):
+        again = MemberRecord(node=node, state="up", incarnation=f"{node}.b", at_s=80.0, stopped_at_s=20.0 + node)
+        cluster.put(keys.member_key(node), again)
+    recorder.update(cluster.view, [keys.member_key(node) for node in (1, 2, 3)], 80.0)
+    assert recorder.open == {"c": Interruption(since_s=23.0, cause="node_failure")}
+
+
+def test_cloned_group_was_without_a_majority_until_its_first_instance_started() -> None:
+    cluster, recorder = with_clone()
+    cluster.status("c@2", changed_at_s=7.0)
+    cluster.status("c@3", states="starting", changed_at_s=6.0)
+    recorder.backdate(cluster.view, "c", EARLIER)
+    assert recorder.ended == [EndedInterruption("c", EARLIER, 7.0)]

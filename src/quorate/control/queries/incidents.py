@@ -18,6 +18,7 @@ from quorate.model.messages.events import TIMELINE_ENTRIES
 from quorate.model.messages.message import fill_template
 from quorate.model.monitoring.incident import Incident, IncidentEntry, incident_sort_key
 from quorate.model.problems import Problem, Refused, error, quote_name
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.schema.incidents import IncidentGroupView, IncidentList, IncidentSummary, IncidentView
 
 MAX_CLOCK_DIFFERENCE_MS: Final = 2000
@@ -31,11 +32,7 @@ def list_incidents(context: ReadContext, page: PageRequest, group: str) -> Incid
     `page` is not an incident id.
     """
     wanted = group.casefold()
-    kept = [
-        i
-        for i in _incidents_newest_first(context.view)
-        if not wanted or wanted in {one.name.casefold() for one in i.groups}
-    ]
+    kept = [one for one in _incidents_newest_first(context.view) if not wanted or wanted in _group_names(one)]
     problems: list[Problem] = []
     if wanted and not kept and find_group(context.view, group, problems) is None:
         raise Refused(problems)
@@ -53,6 +50,12 @@ def list_incidents(context: ReadContext, page: PageRequest, group: str) -> Incid
         for incident in _older_than(kept, page.after)[: page.limit]
     )
     return IncidentList(as_of=cache_freshness(context), incidents=lines, total=len(kept))
+
+
+def _group_names(incident: Incident) -> set[str]:
+    """Return the case-folded names of the affected groups and instances, and of the cloned groups of the instances."""
+    names = {name.casefold() for name in (*(one.name for one in incident.groups), *incident.lost_instances)}
+    return names | set(map(strip_instance_suffix, names))
 
 
 def _older_than(kept: list[Incident], last: str) -> list[Incident]:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.failover.maintenance import find_maintenance
+from quorate.core.incidents.clone_downtime import CloneDowntime
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
     restart_duration_s,
@@ -26,6 +27,7 @@ from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Inte
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
     FAILED_STATES,
+    Assignment,
     GroupStatus,
     ResourceSpec,
     should_be_online,
@@ -69,6 +71,9 @@ class InterruptionRecorder:
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
+        self._clones = CloneDowntime()
+        self._instance_owners: dict[str, list[Assignment]] = {}
+        """For each cloned group, the assignments of the instances that have worked last."""
         self._worked_under: dict[str, int] = {}
         """The number of the last assignment under which each group has worked. Its move is over."""
         self.gap: Interruption | None = None
@@ -108,27 +113,35 @@ class InterruptionRecorder:
             if resumption.silent_ms:
                 self._silences[node] = resumption, wall_s
                 self._attribute_to_network(wall_s)
+            self._clones.add(node, resumption, wall_s)
+
+        def stopped_s(node: int) -> float:
+            return min(self._failure_time(view, node, wall_s), view.authority.members[node].record.at_s)
+
+        for group, since_s, until_s in self._clones.new_periods(view, stopped_s, wall_s):
+            self._add_downtime(group, since_s, until_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Record the downtime that a node's groups had between the expiry and the renewal of the node's lease."""
         resumed_s = wall_s - resumption.ago_ms / 1000
-        made = Interruption(since_s=resumed_s - suspension_downtime_s(resumption), cause="suspension")
         for group in (*resumption.frozen, *resumption.killed):
-            now = self.open.get(group)
-            if now is None:
-                later_s = restart_duration_s(view, node, resumption, group) if group in resumption.killed else 0.0
-                self.ended = [
-                    one for one in self.ended if one.group != group or one.interruption.since_s < made.since_s
-                ]
-                self.ended.append(EndedInterruption(group, made, resumed_s + later_s))
-            elif now.cause not in EXCLUDED_DOWNTIME_CAUSES and made.since_s < now.since_s:
-                self.open[group] = made
+            later_s = restart_duration_s(view, node, resumption, group) if group in resumption.killed else 0.0
+            self._add_downtime(group, resumed_s - suspension_downtime_s(resumption), resumed_s + later_s)
+
+    def _add_downtime(self, group: str, since_s: float, until_s: float) -> None:
+        """Record a suspension. If the group is still down, only move the start of its interruption back."""
+        made, now = Interruption(since_s=since_s, cause="suspension"), self.open.get(group)
+        if now is None:
+            self.ended = [one for one in self.ended if one.group != group or one.interruption.since_s < since_s]
+            self.ended.append(EndedInterruption(group, made, until_s))
+        elif now.cause not in EXCLUDED_DOWNTIME_CAUSES and since_s < now.since_s:
+            self.open[group] = made
 
     def _attribute_to_network(self, wall_s: float) -> None:
         """If several nodes have just reported a network outage, their killed groups had no node failure."""
         recent = [one for one, at_s in self._silences.values() if wall_s - at_s < SAME_OUTAGE_WINDOW_S]
-        killed = {group for one in recent for group in one.killed} if len(recent) > 1 else set()
+        killed = {strip_instance_suffix(own) for one in recent for own in one.killed} if len(recent) > 1 else set()
 
         def corrected(one: Interruption) -> Interruption:
             return Interruption(since_s=one.since_s, cause="suspension") if one.cause == "node_failure" else one
@@ -162,6 +175,7 @@ class InterruptionRecorder:
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
             self._owners.pop(group, None)
+            self._instance_owners.pop(group, None)
             self._worked_under.pop(group, None)
             self._requested.discard(group)
             return
@@ -201,7 +215,7 @@ class InterruptionRecorder:
         """Return why a group is down, and its owner. Just after a failover, return the owner that failed."""
         cause, known = interruption_cause(view, group, wall_s), view.assignments.get(group)
         if known is None:
-            return cause, 0
+            return self._cause_and_last_owner(view, group, cause, wall_s)
         now = known.record.owner, known.record.incarnation
         previous, self._owners[group] = self._owners.get(group, now), now
         if known.record.phase == "run" and view.owner_is_up(known.record):
@@ -212,6 +226,17 @@ class InterruptionRecorder:
         if cause == "other" and known.record.cause == "node_lost" and previous != now:
             return "node_failure", previous[0]
         return cause, now[0]
+
+    def _cause_and_last_owner(
+        self, view: ClusterView, group: str, cause: InterruptionCause | None, wall_s: float
+    ) -> tuple[InterruptionCause | None, int]:
+        """Return why a cloned group is down. If its last working instances were lost, also the node lost last."""
+        if working := _working_instances(view, group):
+            self._instance_owners[group] = [view.assignments[own].record for own in working]
+        last = self._instance_owners.get(group, [])
+        if cause not in {"other", "node_failure"} or not last or any(map(view.owner_is_up, last)):
+            return cause, 0
+        return "node_failure", max((one.owner for one in last), key=lambda node: self._failure_time(view, node, wall_s))
 
     def _after_request(
         self, group: str, known: Interruption, cause: InterruptionCause | None, wall_s: float
@@ -276,8 +301,17 @@ def is_out_of_service(view: ClusterView, group: str) -> bool:
     return _cause_on_owner(view, group, 0.0) not in {None, "on_request"}
 
 
+def _working_instances(view: ClusterView, group: str) -> list[str]:
+    return [own for own in view.instances.get(group, {}).values() if _cause_on_owner(view, own, 0.0) is None]
+
+
 def last_state_change_s(view: ClusterView, group: str) -> float:
-    """Return the wall-clock time of the latest state change among a group's resources; 0.0 if unknown."""
+    """Return the wall-clock time of the latest state change among a group's resources; 0.0 if unknown.
+
+    For a cloned group, return that of the instance that has worked for the longest time.
+    """
+    if working := _working_instances(view, group):
+        return min(last_state_change_s(view, own) for own in working)
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0

@@ -213,6 +213,7 @@ class OpenIncident:
             durations=longest,
             groups=tuple(affected_group.record(one) for affected_group, one in each[:MAX_GROUPS_PER_INCIDENT]),
             more_groups=max(0, len(each) - MAX_GROUPS_PER_INCIDENT),
+            lost_instances=tuple(sorted(set(self.lost_instances))[:MAX_GROUPS_PER_INCIDENT]),
             timeline=self.timeline.entries(self.began_s),
         )
 

@@ -246,10 +246,11 @@ class IncidentRecorder:
             if is_clone_instance(group):
                 made.lost_instances.append(f"{name}{INSTANCE_SEPARATOR}{lost}")
                 continue
+            previous = made.affected_groups[group].previous if group in made.unsettled_groups else member.node
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
             movable_since_s = now_s if fencing_shortfall(view, group) is None else None
-            made.add_group(AffectedGroup(group, name, member.node, member.node, movable_since_s, now.number))
+            made.add_group(AffectedGroup(group, name, previous, member.node, movable_since_s, now.number))
         self._open[made.id] = made
 
     def _find_related_incident(

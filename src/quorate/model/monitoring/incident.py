@@ -97,6 +97,8 @@ class Incident(Value, frozen=True, kw_only=True):
     groups: tuple[IncidentGroup, ...] = ()
     more_groups: int = 0
     """The number of further groups, whose details are not stored."""
+    lost_instances: tuple[str, ...] = ()
+    """The names of the instances of cloned groups that ran on the lost nodes. They do not fail over."""
     timeline: tuple[IncidentEntry, ...] = ()
     recorded_by: int = 0
     notes: tuple[IncidentNote, ...] = ()

@@ -1,0 +1,58 @@
+"""Find the periods in which no instance of a cloned group worked, because none of their nodes had a lease.
+
+Each node reports only its own period without a lease. The downtime of the group is the time that all of them share.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple
+
+from quorate.core.incidents.lease_expiry import suspension_downtime_s
+from quorate.core.view.cluster_view import ClusterView
+from quorate.model.cluster.lease_expiry import LeaseGapReport
+from quorate.model.resources.clones import strip_instance_suffix
+
+GAP_RETENTION_S: Final = 30.0
+"""Seconds within which the other nodes of an outage have reported it, or were declared down."""
+
+
+class _Gap(NamedTuple):
+    since_s: float
+    until_s: float
+    groups: frozenset[str]
+
+
+class CloneDowntime:
+    """Combines the nodes' reports of their periods without a lease. All times are wall-clock times of this node."""
+
+    def __init__(self) -> None:
+        self._gaps: dict[int, _Gap] = {}
+        self._found_until_s: dict[str, float] = {}
+
+    def add(self, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
+        """Add a node's report, which has arrived at `wall_s`."""
+        resumed_s = wall_s - resumption.ago_ms / 1000
+        groups = frozenset(map(strip_instance_suffix, (*resumption.frozen, *resumption.killed)))
+        self._gaps[node] = _Gap(resumed_s - suspension_downtime_s(resumption), resumed_s, groups)
+
+    def new_periods(
+        self, view: ClusterView, stopped_s: Callable[[int], float], wall_s: float
+    ) -> Iterator[tuple[str, float, float]]:
+        """Yield (group, start, end) once for each period of downtime. `stopped_s` says when a lost node stopped."""
+        self._gaps = {node: gap for node, gap in self._gaps.items() if gap.until_s > wall_s - GAP_RETENTION_S}
+        if not self._gaps:
+            self._found_until_s.clear()
+            return
+        # The instance of a lost node may already be removed, so each lost node counts as if it had one.
+        lost = view.authority.members.keys() - view.authority.up().keys()
+        for group, instances in view.instances.items():
+            nodes = instances.keys() - lost
+            gaps = [self._gaps[node] for node in nodes if node in self._gaps]
+            if len(gaps) < len(nodes) or not any(group in gap.groups for gap in gaps):
+                continue
+            since_s = max((*(gap.since_s for gap in gaps), *map(stopped_s, lost)))
+            until_s = min(gap.until_s for gap in gaps)
+            if max(since_s, self._found_until_s.get(group, 0.0)) < until_s:
+                self._found_until_s[group] = until_s
+                yield group, since_s, until_s
