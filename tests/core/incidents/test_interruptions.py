@@ -192,6 +192,26 @@ def test_cloned_group_is_down_while_all_its_instances_are_suspended() -> None:
     assert downtime_of_clone(recorder) == [("suspension", 21.0, 30.0)]
 
 
+def test_suspension_of_a_cloned_group_is_not_found_again_when_an_instance_is_removed() -> None:
+    cluster, recorder = with_clone()
+    for node in (1, 2, 3):
+        resumes(cluster, recorder, node, 20.0, 29.0 + node)
+    cluster.view.apply(StorePosition(1, 999), [WatchEvent(key := keys.ASSIGNMENT + "c@1", None, 999)])
+    recorder.update(cluster.view, [key], 40.0)
+    assert downtime_of_clone(recorder) == [("suspension", 20.0, 30.0)]
+
+
+def test_cloned_group_was_not_down_if_a_node_that_has_just_joined_again_still_ran_an_instance() -> None:
+    cluster, recorder = with_clone()
+    resumes(cluster, recorder, 3, 20.0, 30.0)
+    for node in (1, 2):
+        again = MemberRecord(node=node, state="up", incarnation=f"{node}.b", at_s=40.0, stopped_at_s=35.0)
+        cluster.put(keys.member_key(node), again)
+        cluster.view.apply(StorePosition(1, 999), [WatchEvent(key := f"{keys.ASSIGNMENT}c@{node}", None, 999)])
+        recorder.update(cluster.view, [keys.member_key(node), key], 40.0)
+    assert downtime_of_clone(recorder) == []
+
+
 @pytest.mark.parametrize(("stopped_s", "downtime"), [(22.0, [("suspension", 22.0, 30.0)]), (33.0, [])])
 def test_instance_on_a_node_that_never_returns_has_served_until_that_node_stopped(
     stopped_s: float, downtime: list[tuple[str, float, float]]

@@ -39,20 +39,20 @@ class CloneDowntime:
     def new_periods(
         self, view: ClusterView, stopped_s: Callable[[int], float], wall_s: float
     ) -> Iterator[tuple[str, float, float]]:
-        """Yield (group, start, end) once for each period of downtime. `stopped_s` says when a lost node stopped."""
+        """Yield (group, start, end) once for each period of downtime. `stopped_s` says when a node last stopped."""
         self._gaps = {node: gap for node, gap in self._gaps.items() if gap.until_s > wall_s - GAP_RETENTION_S}
         if not self._gaps:
             self._found_until_s.clear()
             return
-        # The instance of a lost node may already be removed, so each lost node counts as if it had one.
-        lost = view.authority.members.keys() - view.authority.up().keys()
+        members, up = view.authority.members.keys(), view.authority.up().keys()
         for group, instances in view.instances.items():
-            nodes = instances.keys() - lost
+            nodes = instances.keys() & up
             gaps = [self._gaps[node] for node in nodes if node in self._gaps]
             if len(gaps) < len(nodes) or not any(group in gap.groups for gap in gaps):
                 continue
-            since_s = max((*(gap.since_s for gap in gaps), *map(stopped_s, lost)))
+            # Any other node may have had an instance, which was removed when that node stopped.
+            since_s = max((*(gap.since_s for gap in gaps), *map(stopped_s, members - nodes)))
             until_s = min(gap.until_s for gap in gaps)
-            if max(since_s, self._found_until_s.get(group, 0.0)) < until_s:
+            if self._found_until_s.get(group, 0.0) <= since_s < until_s:
                 self._found_until_s[group] = until_s
                 yield group, since_s, until_s
