@@ -1,6 +1,6 @@
 """Keep the sentinel's reports about the last lease expiry, for a daemon that starts too late to observe it.
 
-The daemon only uses them to complete the incident. No decision depends on them.
+The daemon only uses them for incidents and availability. No decision depends on them.
 """
 
 from __future__ import annotations

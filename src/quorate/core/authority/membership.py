@@ -105,6 +105,8 @@ class Membership:
         self._incarnation_began_at = now
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
+        self._adopted_expiry = 0.0
+        """When the lease expired, in seconds since boot, if this daemon started without a lease. It is used once."""
         self._new_incarnation = new_incarnation
         self._new_tasks: Callable[[float], MembershipOperations] = lambda at: MembershipOperations(
             suspicions=suspicions(), admissions=admissions(), formation=formation(at), handover=handover()
@@ -185,6 +187,8 @@ class Membership:
             # This daemon has read nothing from the store yet, so the previous daemon's order stays in effect. An order
             # built from an empty view would take the lease from a healthy node if the store is down, too.
             return MembershipStepResult(self._order, (), (), None)
+        if self._adopted_expiry:
+            self._stopped_at_s, self._adopted_expiry = self.wall_s - (now - self._adopted_expiry), 0.0
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
         silent = self._suspicion_delay.unreachable_peers(context)
         self._step_incarnation(context)
@@ -241,6 +245,8 @@ class Membership:
         self._adopted = True
         self.incarnation = previous.incarnation
         self._order = previous
+        if report.expiry_reports and report.expiry_reports[-1].lease_until <= report.lapsed_at:
+            self._adopted_expiry = report.lapsed_at
         self._keep_running.in_use = previous.keeps_running
         self._lease_change.in_use = previous.lease_times or self._lease_change.in_use
         for unsettled in (*report.unsettled, *previous.unsettled):
