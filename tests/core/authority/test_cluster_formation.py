@@ -120,7 +120,10 @@ def test_new_coordinator_records_whether_its_machine_has_restarted(boot_id: str,
     world.member(1, up=True, boot_id=boot_id)
     (commit,) = world.step(FAST_TIMINGS.suspicion_s)
     assert (
-        Put(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=4, machine_kept_running=machine_kept_running)))
+        Put(
+            keys.COORDINATOR,
+            encode(CoordinatorRecord(node=1, epoch=4, has_formed=True, machine_kept_running=machine_kept_running)),
+        )
         in commit.writes
     )
 

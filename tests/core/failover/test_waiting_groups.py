@@ -13,7 +13,7 @@ from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.membership import ClusterFormationRecord, JoinRequest, MemberRecord
+from quorate.model.cluster.membership import ClusterFormationRecord, CoordinatorRecord, JoinRequest, MemberRecord
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, NodeSpec
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.resources.maintenance import Maintenance
@@ -176,15 +176,17 @@ def test_group_with_priority_0_changes_its_owner_and_starts_only_on_request() ->
     assert cluster.carry_out().phase == "run"
 
 
+def forms(cluster: Cluster) -> None:
+    """Let node 1 form the cluster. Its member record then changes again, as when it clears a late suspicion."""
+    cluster.put(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=1, has_formed=True))
+    cluster.member(1)
+
+
 def test_coordinator_records_awaited_nodes_after_forming_but_not_after_a_takeover() -> None:
     cluster = owned(1)
     cluster.member(2, up=False)
-    assert (
-        build_formation_record(cluster.view, 1, 5.0) is None
-    )  # the node's own record is older than its term as coordinator
-    coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
-    assert coordinator is not None
-    cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
+    assert build_formation_record(cluster.view, 1, 5.0) is None
+    forms(cluster)
     assert build_formation_record(cluster.view, 1, 5.0) == ClusterFormationRecord(
         epoch=1, at_s=5.0, expected_nodes=(3,)
     )
@@ -194,9 +196,7 @@ def test_groups_do_not_wait_for_a_node_that_was_stopped_before_the_power_failed(
     """A node was off for repair, and the power failed: the groups that prefer it started two minutes late."""
     cluster = owned(1)
     cluster.put(keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a", proof="released"))
-    coordinator, me = cluster.view.authority.coordinator, cluster.view.authority.members[1]
-    assert coordinator is not None
-    cluster.view.authority.coordinator = type(coordinator)(coordinator.record, me.revision)
+    forms(cluster)
     found = build_formation_record(cluster.view, 1, 5.0)
     assert found is not None
     assert found.expected_nodes == (3,)

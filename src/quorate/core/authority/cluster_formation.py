@@ -256,7 +256,9 @@ class ClusterFormation:
         )
         writes: list[Write] = [
             member_put_op(with_lease_times(me, context.timings.lease_times)),
-            coordinator_put_op(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
+            coordinator_put_op(
+                context.node, view.epoch + 1, has_formed=True, machine_kept_running=machine_kept_running
+            ),
             Delete(keys.join_request_key(context.node)),
         ]
         if old is not None and old.record.node != context.node:

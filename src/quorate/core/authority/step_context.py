@@ -199,11 +199,10 @@ def member_put_op(record: MemberRecord) -> Put:
     return Put(keys.member_key(record.node), encode(record))
 
 
-def coordinator_put_op(node: int, epoch: int, *, machine_kept_running: bool = False) -> Put:
+def coordinator_put_op(node: int, epoch: int, *, has_formed: bool = False, machine_kept_running: bool = False) -> Put:
     """Return the etcd put operation that records `node` as the coordinator of `epoch`."""
-    return Put(
-        keys.COORDINATOR, encode(CoordinatorRecord(node=node, epoch=epoch, machine_kept_running=machine_kept_running))
-    )
+    record = CoordinatorRecord(node=node, epoch=epoch, has_formed=has_formed, machine_kept_running=machine_kept_running)
+    return Put(keys.COORDINATOR, encode(record))
 
 
 def peer_of(record: MemberRecord) -> Peer:

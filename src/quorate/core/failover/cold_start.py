@@ -19,8 +19,8 @@ def build_formation_record(view: ClusterView, node: int, wall_s: float) -> Clust
 
     Return None if the record exists already, or if `node` did not become the leader in a cold start.
     """
-    coordinator, me = view.authority.coordinator, view.authority.members.get(node)
-    if coordinator is None or me is None or coordinator.revision != me.revision:
+    coordinator = view.authority.coordinator
+    if coordinator is None or coordinator.record.node != node or not coordinator.record.has_formed:
         return None
     if view.formed is not None and view.formed.record.epoch >= coordinator.record.epoch:
         return None

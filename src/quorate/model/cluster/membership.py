@@ -20,6 +20,8 @@ class CoordinatorRecord(Value, frozen=True, kw_only=True):
 
     node: int
     epoch: int
+    has_formed: bool = False
+    """True if the coordinator formed the cluster; False if it took the role over in a running cluster."""
     machine_kept_running: bool = False
     """True if the coordinator formed the cluster, and its machine had not restarted since the node was last up. Such a
     start of the cluster is not a cold start."""
