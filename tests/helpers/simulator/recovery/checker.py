@@ -19,6 +19,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.alerts.cluster_alerts import GROUP_START_ALERT_DELAY_S, AlertTracker
 from quorate.core.authority.timings import MAX_SUSPICION_DELAY_S
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
+from quorate.core.group_run.restart_policy import FIRST_RETRY_DELAY_S
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.monitoring.alerts import Alert
 from quorate.schema.groups import MoveRequest
@@ -46,7 +47,7 @@ class RecoveryChecker:
         self._alerts = AlertTracker()
         self._wrong_since: dict[tuple[int, str], float] = {}
         self._commands = 0
-        self._has_failed = self._has_waited = False
+        self._has_failed = self._has_waited = self._has_repaired_owner = False
         self._began_s = site.now
         self._epoch_seen_at_s: dict[int, float] = {}
 
@@ -140,9 +141,16 @@ class RecoveryChecker:
             self._has_waited = True
             bound_s += view.cluster_spec.cluster_group_wait_delay_s
         self._has_failed |= any(node.host.has_failed(group) for node in nodes for group in down)
+        self._has_repaired_owner |= any(
+            self._site.nodes[number].host.has_failed(group) for group in down for number in self._able(view, group)
+        )
+        retry_s = max(one.record.retry_period_on_failure_ms for one in view.resources.values()) / 1000
         if self._has_failed:
-            retry_s = max(one.record.retry_period_on_failure_ms for one in view.resources.values()) / 1000
             bound_s += (len(nodes) - 1) * retry_s + len(nodes) * ATTEMPT_S
+        if self._has_repaired_owner:
+            # The group can leave before the owner's next retry. Each pause is 30 s longer than all earlier ones
+            # together, so at most this much of the stay follows the last retry.
+            bound_s += (retry_s + FIRST_RETRY_DELAY_S) / 2
         return bound_s
 
     # ---------------------------------------------------------------- the status
