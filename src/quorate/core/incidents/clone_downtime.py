@@ -30,7 +30,7 @@ class CloneDowntime:
         self._gaps: dict[int, _Gap] = {}
         self._found_until_s: dict[str, float] = {}
 
-    def add(self, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
+    def add_report(self, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Add a node's report, which has arrived at `wall_s`."""
         resumed_s = wall_s - resumption.ago_ms / 1000
         groups = frozenset(map(strip_instance_suffix, (*resumption.frozen, *resumption.killed)))

@@ -113,7 +113,7 @@ class InterruptionRecorder:
             if resumption.silent_ms:
                 self._silences[node] = resumption, wall_s
                 self._attribute_to_network(wall_s)
-            self._clones.add(node, resumption, wall_s)
+            self._clones.add_report(node, resumption, wall_s)
 
         def stopped_s(node: int) -> float:
             return min(self._failure_time(view, node, wall_s), view.authority.members[node].record.at_s)
