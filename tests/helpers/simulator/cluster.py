@@ -267,9 +267,9 @@ class SimCluster:
             return
         if after.state == "up" and after.incarnation == before.incarnation:
             return
-        is_heard = self.nodes[after.node].running("sentinel") and not self.media.cut_off(after.node)
         asks = bool(self.engine.read(keys=[keys.join_request_key(after.node)]).items)
-        if after.state == "down" and after.proof not in {"released", "confirmed"} and not (asks or is_heard):
+        is_failure = after.state == "down" and after.proof not in {"released", "confirmed"}
+        if is_failure and not (asks or self._is_heard(after.node)):
             self.checker.put_out(after.node, self.timeline.wall_s)
         node = self.nodes[after.node]
         loop = node.sentinel.loop
@@ -279,6 +279,15 @@ class SimCluster:
         # these resources start on another node before the reset.
         same = same and not self.options.watchdog_s
         self.checker.declared_down(after.node, self.now, same_life=same, holds_lease=has_lease)
+
+    def _is_heard(self, node: int) -> bool:
+        """Return True if the coordinator gets the node's heartbeats. If the node is the coordinator, all nodes must."""
+        if not self.nodes[node].running("sentinel"):
+            return False
+        known = self.records().authority.coordinator
+        if known is None or known.record.node == node:
+            return not self.media.cut_off(node)
+        return self.media.connected(node, known.record.node)
 
     # ---------------------------------------------------------------- the members' disks
 
