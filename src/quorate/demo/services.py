@@ -244,7 +244,7 @@ class ServicesDemo(Demo):
         )
         after = self._owners()
         for service in services:
-            probes = outages.probes_between(self._probes(service), began_s * 1000 - 200, boot_time_s() * 1000)
+            probes = outages.probes_since(self._probes(service), began_s * 1000)
             length_ms = outages.longest_outage_ms(probes, service.threshold_ms)
             limit = max_outage_ms + service.start_ms
             moved = f"{before[service.group]} → {after[service.group]}"

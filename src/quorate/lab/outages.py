@@ -143,6 +143,15 @@ def probes_between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> l
     return [probe for probe in probes if begin_ms <= probe.sent_ms <= end_ms]
 
 
+def probes_since(probes: Sequence[Probe], began_ms: float) -> list[Probe]:
+    """Return the probes that show the outages from `began_ms` on, and none that had ended by then.
+
+    An outage is measured from the last successful probe before it, so the result begins with that probe.
+    """
+    first_ms = max((probe.sent_ms for probe in probes if probe.ok and probe.sent_ms <= began_ms), default=began_ms)
+    return [probe for probe in probes if probe.sent_ms >= first_ms]
+
+
 def find_split_brain(probes: Iterable[Probe]) -> list[SplitBrainEvidence]:
     """Return every response that proves that two nodes were active at the same time."""
     by_node: dict[str, list[Probe]] = {}

@@ -24,7 +24,6 @@ from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import NODE_LOG_FILE
 from quorate.lab.plan import MACHINE_ENV_VAR, LabError, Machine
 from quorate.model.base import decode, encode
-from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.schema.objects import NodeList
 
@@ -201,9 +200,7 @@ class Scenario:
         Sleeps `settle_s` seconds first, so that the client has recorded its latest results.
         """
         time.sleep(settle_s)
-        probes = outages.probes_between(
-            outages.read_probes(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000
-        )
+        probes = outages.probes_since(outages.read_probes(self.record_path), began_s * 1000)
         found = [outage for outage in outages.find_outages(probes) if outage.is_certain]
         longest = max(found, key=lambda outage: outage.length_ms, default=None)
         entries = failover_phases.read_logs(self.lab.directory, began_s)

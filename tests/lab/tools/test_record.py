@@ -15,6 +15,7 @@ from quorate.lab.outages import (
     find_split_brain,
     longest_outage_ms,
     probes_between,
+    probes_since,
     read_probes,
 )
 
@@ -109,6 +110,17 @@ def test_responses_of_two_nodes_that_overlap_at_a_hand_over_are_split_brain() ->
 
 def test_between_returns_the_probes_of_a_period_with_both_ends() -> None:
     assert [probe.sent_ms for probe in probes_between(steady(0, 100), 20, 40)] == [20, 30, 40]
+
+
+def test_outage_that_ended_just_before_a_step_does_not_count_for_this_step() -> None:
+    record = steady(0, 100, "node2") + failing(100, 140, "refused", 1.0) + steady(140, 500)
+    assert longest_outage_ms(record) == 51
+    assert find_outages(probes_since(record, 160)) == []
+
+
+def test_outage_that_lasts_at_the_start_of_a_step_counts_in_full() -> None:
+    record = steady(0, 100) + failing(100, 900) + steady(900, 1000)
+    assert {longest_outage_ms(probes_since(record, began_ms)) for began_ms in (-10, 95, 500)} == {811}
 
 
 def test_record_is_read_in_order_of_time_without_an_incomplete_last_line(tmp_path: Path) -> None:
