@@ -124,15 +124,17 @@ async def test_listener_and_impostor_get_neither_data_nor_a_password(
     await ask(1, "SET", "copied", "first secret")
     # Enough for many records of TLS, because some releases of Redis failed only with larger resyncs.
     await ask(1, "EVAL", "for n = 1, 50000 do redis.call('SET', n, redis.sha1hex(n)) end", "0")
-    heard = bytearray()
-    async with stranger(listener(heard, PORT), PORT), stranger(listener(heard, TLS_PORT), TLS_PORT):
+    heard, at_client_port = bytearray(), bytearray()
+    async with stranger(listener(at_client_port, PORT), PORT), stranger(listener(heard, TLS_PORT), TLS_PORT):
         await second.rebuild(STRANGER)
         await ask(1, "SET", "streamed", "second secret")
         await arrives(1, 2)
         assert f"ip=n2,port={PORT}," in await ask(1, "INFO", "replication")
         await second.seal()
+    assert not at_client_port
     assert len(heard) > 1_000_000
-    assert not [text for text in (PASSWORD, b"AUTH", b" secret") if text in heard]
+    # Each text has at least six bytes. Four given bytes appear in this much ciphertext once in about 2,000 runs.
+    assert not [text for text in (PASSWORD, b"AUTH\r\n", b"-NOAUTH", b" secret") if text in heard]
 
     # The impostor has a certificate of the same cluster, for another resource.
     other = await DerivedCa("other", "n1", lambda: KEY).credentials("quorate_replica")
