@@ -143,6 +143,39 @@ def test_outage_counts_from_the_start_of_the_stall_during_which_the_lease_expire
     assert (suspension_downtime_s(resumption), resumption.silent_ms) == (outage_s, 0)
 
 
+def with_second_expiry(cluster: Cluster, expires_at: float) -> LeaseExpiryTracker:
+    """The lease is lost from 9 to 60 s, and again from `expires_at`. Nothing is stored in between."""
+    lapses = LeaseExpiryTracker(2, cluster.view, int)
+    first = replace(REPORT, incarnation="2.a", now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",))
+    lapses.handle_report(first, WALL_S + 9.0)
+    lapses.handle_report(replace(first, now=60.0, lease_until=expires_at, suspended=None), WALL_S + 60.0)
+    lapses.status(expires_at - 0.1, WALL_S + expires_at - 0.1)
+    second = replace(first, now=expires_at, lapsed_at=expires_at, lease_until=expires_at)
+    lapses.handle_report(second, WALL_S + expires_at)
+    assert lapses.status(62.9, WALL_S + 62.9) is None
+    return lapses
+
+
+@pytest.mark.parametrize("expires_at", [pytest.param(60.3, id="not due"), pytest.param(62.0, id="not stored")])
+def test_second_expiry_does_not_hide_the_period_that_the_node_has_not_reported_yet(expires_at: float) -> None:
+    cluster = with_groups()
+    lapses = with_second_expiry(cluster, expires_at)
+    back = replace(REPORT, incarnation="2.a", now=63.0, lapsed_at=expires_at, lease_until=65.0)
+    lapses.handle_report(back, WALL_S + 63.0)
+    reports = [written(cluster, lapses, now).resumption for now in (63.0, 63.0 + LEASE_REGAIN_REPORT_DELAY_S)]
+    assert [(one.suspended_ms, one.ago_ms, one.frozen) for one in reports if one] == [
+        (51_000, 3000, ("calm",)),
+        (round(1000 * (63.0 - expires_at)), 500, ("calm",)),
+    ]
+
+
+def test_period_of_an_ended_incarnation_is_not_reported_after_its_groups_have_failed_over() -> None:
+    """Such a late report would replace the downtime of the failover with that of the earlier suspension."""
+    lapses = with_second_expiry(with_groups(), 62.0)
+    lapses.handle_report(replace(REPORT, incarnation="2.b", now=70.0, lapsed_at=62.0, lease_until=72.0), WALL_S + 70.0)
+    assert lapses.status(71.0, WALL_S + 71.0) is None
+
+
 def test_daemon_that_starts_after_the_expiry_still_reports_the_interrupted_groups() -> None:
     cluster = Cluster()
     cluster.view = ClusterView()

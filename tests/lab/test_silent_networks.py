@@ -114,8 +114,8 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
 def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
     cluster: Cluster, next_daemon_starts: str
 ) -> None:
-    def new_summaries() -> str:
-        return "".join(text for own, text in incidents(cluster).items() if own not in known)
+    def new_incidents() -> dict[str, str]:
+        return {own: text for own, text in incidents(cluster).items() if own not in known}
 
     with under_watch(cluster):
         known, kept, lab = incidents(cluster), server(cluster), cluster.lab
@@ -129,9 +129,12 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
         if next_daemon_starts == "during the outage":
             until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(lab, 2, "status").stderr)
         cluster.restore()
-        until("the incident is recorded", lambda: bool(new_summaries()))
-        assert "1 group was suspended" in new_summaries()
-        timeline = listed(cluster, "node1", "timeline", "incident", "show")
+        until("the incident is recorded", lambda: bool(new_incidents()))
+        # On a busy machine, a lease can expire again right after the outage. That is a later incident.
+        first, summary = min(new_incidents().items(), key=lambda one: float(one[0]))
+        assert summary.startswith("all networks were down")
+        assert "1 group was suspended" in summary
+        timeline = listed(cluster, "node1", "timeline", "incident", "show", first)
         assert any(one["node"] == PREFERRED_NODE and "restart of its daemon" in one["what"] for one in timeline)
 
 

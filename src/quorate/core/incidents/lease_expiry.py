@@ -32,7 +32,7 @@ SAME_EXPIRY_S: Final = 0.1
 
 
 class _Lapse(MutableState):
-    """What this node observed during its most recent period without a lease. Times are seconds since boot."""
+    """What this node observed during a period without a lease. Times are seconds since boot."""
 
     incarnation: str
     since: float
@@ -60,6 +60,8 @@ class LeaseExpiryTracker:
         self._node, self._view, self._received_packets = node, view, received_packets
         self._received_when_alone: int | None = None
         self._last: _Lapse | None = None
+        self._unreported: list[_Lapse] = []
+        """The periods that have ended and are not stored yet, the oldest first. The record has room for one."""
         self._pauses: list[NodePause] = []
         self._stalled_at: float | None = None
         self._expiries: list[LeaseExpiry] = []
@@ -95,47 +97,46 @@ class LeaseExpiryTracker:
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
         last = self._last
-        if last is None or last.resumption is not None:
+        if last is None:
             return
         if not last.heard_again_at and any(not one.silent and one.boot_id in last.boots for one in report.heard):
             last.heard_again_at = report.now
         if report.suspended is not None:
             last.frozen = report.suspended
-        elif report.lease_until > last.since and not last.resumed_at:
+        elif report.lease_until > last.since:
+            self._last = None
             last.resumed_at, last.is_new_incarnation = report.now, report.incarnation != last.incarnation
-            if last.is_new_incarnation and not (last.last_heard_at and last.heard_again_at):
-                self._last = None  # the member record already covers this case
+            if not last.is_new_incarnation:
+                self._unreported = [*self._unreported, last][:MAX_RECORDED_LEASE_EXPIRIES]
+            else:  # The member record covers all but an isolation. An earlier period would hide the failover.
+                self._unreported = [last] if last.last_heard_at and last.heard_again_at else []
 
     @property
     def due_at(self) -> float | None:
         """When to call `status` to report a regained lease, in seconds since boot. None if no report is pending."""
-        last = self._last
-        return (
-            last.resumed_at + LEASE_REGAIN_REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
-        )
+        waiting = (one for one in self._unreported if one.resumption is None)
+        return min((one.resumed_at + LEASE_REGAIN_REPORT_DELAY_S for one in waiting), default=None)
 
     def status(self, now: float, wall_s: float) -> LeaseExpiryStatus | None:
         """Return the node's updated record of lease expiries and stalls; None if the stored one is up to date."""
         known = self._view.lapses.get(self._node)
-        written, last = known.record if known is not None else LeaseExpiryStatus(), self._last
-        if last is not None and last.owned is None and _is_stored(last, written.resumption, wall_s - now):
-            last = self._last = None
-        if last is not None and (due_at := self.due_at) is not None and now >= due_at:
-            made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
-            if made.silent_ms and any(not has_exceeded_suspend_limit(self._view, group, made) for group in made.killed):
-                self._pauses.append(NodePause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
-        resumption = written.resumption
-        if last is not None and last.resumption is not None:
-            if resumption is not None and resumption.at_s == last.resumption.at_s:
-                self._last = None
-            else:
-                resumption = replace(last.resumption, ago_ms=to_ms(now - last.resumed_at))
+        written = known.record if known is not None else LeaseExpiryStatus()
+        has_lease = now < self._lease_until  # a renewal must not wait behind this write
+        self._unreported = [one for one in self._unreported if not _is_stored(one, written.resumption, wall_s - now)]
+        for one in self._unreported:
+            if one.resumption is None and now >= one.resumed_at + LEASE_REGAIN_REPORT_DELAY_S:
+                made = one.resumption = self._resumption(one, wall_s - (now - one.resumed_at))
+                killed_early = (not has_exceeded_suspend_limit(self._view, group, made) for group in made.killed)
+                if made.silent_ms and any(killed_early):
+                    self._pauses.append(NodePause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
+        resumption, oldest = written.resumption, next(iter(self._unreported), None)
+        if has_lease and oldest is not None and oldest.resumption is not None:
+            resumption = replace(oldest.resumption, ago_ms=to_ms(now - oldest.resumed_at))
         self._pauses = [one for one in self._pauses if one not in written.pauses]
         self._expiries = [
             one for one in self._expiries if all(abs(one.at_s - old.at_s) > SAME_EXPIRY_S for old in written.expiries)
         ]
-        has_expiries = bool(self._expiries) and now < self._lease_until  # a renewal must not wait behind this write
-        if not (self._pauses or has_expiries) and resumption == written.resumption:
+        if not (self._pauses or (self._expiries and has_lease)) and resumption == written.resumption:
             return None
         recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - NODE_PAUSE_RETENTION_S)
         pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:MAX_RECORDED_NODE_PAUSES])
@@ -180,8 +181,12 @@ class LeaseExpiryTracker:
 
 
 def _is_stored(lapse: _Lapse, stored: LeaseGapReport | None, boot_wall_s: float) -> bool:
-    """Return True if a previous daemon has reported this period. `boot_wall_s` is the wall-clock time of the boot."""
-    return stored is not None and abs(stored.at_s - boot_wall_s - lapse.resumed_at) <= SAME_EXPIRY_S
+    """Return True if this or a previous daemon has stored this period. `boot_wall_s` is the wall time of the boot."""
+    if stored is None:
+        return False
+    if lapse.resumption is not None and stored.at_s == lapse.resumption.at_s:
+        return True
+    return lapse.owned is None and abs(stored.at_s - boot_wall_s - lapse.resumed_at) <= SAME_EXPIRY_S
 
 
 class RegainedLeaseTracker:
