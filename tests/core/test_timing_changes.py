@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
@@ -19,7 +21,12 @@ from quorate.core.timings.suspend_limits import suspend_obstacle, with_node_live
 from quorate.core.timings.timing_advice import max_takeover_delay_s, short_lease_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.cluster.lease_expiry import NODE_PAUSE_RETENTION_S, LeaseExpiryStatus, LeaseGapReport
+from quorate.model.cluster.lease_expiry import (
+    MAX_RECORDED_LEASE_EXPIRIES,
+    NODE_PAUSE_RETENTION_S,
+    LeaseExpiryStatus,
+    LeaseGapReport,
+)
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import EtcdMemberStatus
@@ -167,6 +174,25 @@ def test_second_expiry_does_not_hide_the_period_that_the_node_has_not_reported_y
         (51_000, 3000, ("calm",)),
         (round(1000 * (63.0 - expires_at)), 500, ("calm",)),
     ]
+
+
+@given(st.lists(st.tuples(st.integers(1, 20), st.integers(1, 20), st.booleans()), max_size=MAX_RECORDED_LEASE_EXPIRIES))
+def test_each_period_without_a_lease_is_stored_once_and_in_order(periods: list[tuple[int, int, bool]]) -> None:
+    """A period is: tenths of a second without a lease, tenths with one, and whether writes succeed meanwhile."""
+    cluster, stored, tenths = with_groups(), dict[float, int](), 10
+    lapses, report = LeaseExpiryTracker(2, cluster.view, int), replace(REPORT, incarnation="2.a")
+    for without, with_lease, is_writable in (*periods, (0, 30, True)):
+        lapsed_at = tenths / 10 if without else report.lapsed_at
+        for step in range(without + with_lease):
+            now, tenths = tenths / 10, tenths + 1
+            report = replace(report, now=now, lapsed_at=lapsed_at, lease_until=lapsed_at if step < without else now + 1)
+            lapses.handle_report(report, WALL_S + now)
+            if (status := lapses.status(now, WALL_S + now)) is not None and is_writable:
+                cluster.put(keys.node_status_key(2, "lapses"), status)
+                assert status.resumption is not None
+                assert status.resumption.at_s not in stored
+                stored[status.resumption.at_s] = status.resumption.suspended_ms
+    assert list(stored.values()) == [100 * without for without, _, _ in periods]
 
 
 def test_period_of_an_ended_incarnation_is_not_reported_after_its_groups_have_failed_over() -> None:
