@@ -192,6 +192,31 @@ def test_outage_is_recorded_once_although_nodes_see_the_reports_in_another_order
     assert not other.ended
 
 
+def test_daemon_that_starts_just_after_an_outage_records_it_unless_it_is_stored_or_old() -> None:
+    """The other nodes had seen the outage, but only the coordinator writes, and its daemon had restarted."""
+    cluster = Watched().cluster
+    for node, frozen in ((1, ()), (2, ("g",)), (3, ())):
+        back = LeaseGapReport(
+            at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300, frozen=frozen
+        )
+        cluster.put(keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=back))
+
+    def found_by_a_new_daemon(at_s: float) -> list[Incident]:
+        recorder = IncidentRecorder()
+        recorder.update(cluster.view, None, 100.0, WALL_S + at_s)
+        recorder.update(cluster.view, (), 101.0, WALL_S + at_s + 1.0)
+        return list(recorder.ended.values())
+
+    (incident,) = found_by_a_new_daemon(2.0)
+    assert incident.summary == "all networks were down for 5.3 s; 1 group was suspended, none was restarted"
+    assert (incident.began_s, incident.duration_ms) == (pytest.approx(WALL_S - 5.4, abs=0.001), 5400)
+    assert found_by_a_new_daemon(60.0) == []
+    cluster.put(keys.INCIDENT + "900", replace(incident, id="900", other_ids=(), began_s=WALL_S - 11.0))
+    assert found_by_a_new_daemon(2.0) == [incident], "that was an earlier outage"
+    cluster.put(keys.INCIDENT + "901", replace(incident, id="901", other_ids=()))
+    assert found_by_a_new_daemon(2.0) == []
+
+
 def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> None:
     """It did so when it became the coordinator, and one event had two incidents."""
     seen, other = Watched(), IncidentRecorder()
@@ -223,14 +248,22 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
     seen.decided("g", 80.1)
     seen.said("g", 80.2)
     for node in (1, 2, 3):
-        back = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+        back = LeaseGapReport(
+            at_s=WALL_S,
+            ago_ms=500,
+            suspended_ms=70_000,
+            since_heard_ms=71_400,
+            silent_ms=71_000,
+            is_new_incarnation=True,
+        )
         cluster.put(
             keys.node_status_key(node, "lapses"),
             LeaseExpiryStatus(resumption=replace(back, killed=killed * (node == 2))),
         )
         seen.see(80.5, [keys.node_status_key(node, "lapses")])
     assert seen.one().summary.startswith("all networks were down for 71.0 s; group g is online on node ")
-    assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(
+    assert seen.one().duration_ms == 71_600, "from the last heartbeat, and not from the expiry of the lease"
+    assert (61_400, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(
         seen.one()
     )
 

@@ -92,17 +92,44 @@ def test_first_start_of_a_new_group_is_no_downtime() -> None:
     assert {one.interruption.cause for one in recorder.ended} == {"on_request"}
 
 
-def test_network_outage_that_several_nodes_report_is_no_node_failure() -> None:
+@pytest.mark.parametrize("killed", [("h",), ()], ids=["the daemon knew its groups", "the daemon has restarted"])
+@pytest.mark.parametrize("failed_before", [False, True])
+def test_network_outage_that_several_nodes_report_is_no_node_failure(
+    killed: tuple[str, ...], failed_before: bool
+) -> None:
+    """The nodes heard each other until second 71, and had no lease from 72 to 80. Node 2 may have failed at 60."""
     cluster, recorder = watched()
     cluster.member(2, up=False)
-    recorder.update(cluster.view, [keys.member_key(2)], 80.0)
-    back = LeaseGapReport(at_s=80.0, ago_ms=0, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
-    for node, killed, cause in ((2, ("h",), "node_failure"), (3, (), "suspension")):
-        cluster.put(
-            key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=replace(back, killed=killed))
-        )
+    recorder.update(cluster.view, [keys.member_key(2)], 60.0 if failed_before else 72.0)
+    if failed_before:
+        cluster.carry_out("h")
+        cluster.status("h")
+        recorder.update(cluster.view, None, 62.0)
+    back = LeaseGapReport(
+        at_s=80.0, ago_ms=1000, suspended_ms=8000, since_heard_ms=9000, silent_ms=8500, is_new_incarnation=True
+    )
+    found = []
+    for node, report in ((2, replace(back, killed=killed)), (3, back)):
+        cluster.put(key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=report))
         recorder.update(cluster.view, [key], 81.0)
-        assert recorder.open["h"].cause == cause
+        one = recorder.ended[0].interruption if failed_before else recorder.open["h"]
+        found.append((one.cause, one.since_s))
+    assert found == ([("node_failure", 60.0)] * 2 if failed_before else [("node_failure", 72.0), ("suspension", 71.0)])
+
+
+def test_daemon_that_starts_just_after_a_suspension_counts_it_once() -> None:
+    cluster, _ = watched()
+    back = LeaseGapReport(at_s=80.0, ago_ms=500, suspended_ms=4000, frozen=("h",))
+    cluster.put(keys.node_status_key(2, "lapses"), LeaseExpiryStatus(resumption=back))
+    known, updates = dict.fromkeys("gh", GroupAvailability(first_s=0.0)), []
+    for at_s in (82.0, 84.0):
+        recorder = InterruptionRecorder()
+        recorder.update(cluster.view, None, at_s)
+        assert recorder.ended == [EndedInterruption("h", Interruption(since_s=76.0, cause="suspension"), 80.0)]
+        made = availability_updates(cluster.view, recorder, known, at_s, lambda _: ("m", 1e9))
+        known |= {group: one for group, one in made.items() if one is not None}
+        updates.append(list(made))
+    assert updates == [["h"], []]
 
 
 def test_node_failure_is_not_stored_while_a_second_node_can_still_report_a_network_outage() -> None:

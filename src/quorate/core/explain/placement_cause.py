@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
 
-_LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted"}
+_LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted or lost its lease"}
 """How to describe the loss of a node, by the kind of evidence that it stopped. The default is "failed"."""
 _DEPARTURES: Final = {
     "node_draining": "was drained",

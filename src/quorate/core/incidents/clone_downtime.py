@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple
 
-from quorate.core.incidents.lease_expiry import suspension_downtime_s
+from quorate.core.incidents.lease_expiry import outage_period_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.resources.clones import strip_instance_suffix
@@ -32,9 +32,8 @@ class CloneDowntime:
 
     def add_report(self, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Add a node's report, which has arrived at `wall_s`."""
-        resumed_s = wall_s - resumption.ago_ms / 1000
         groups = frozenset(map(strip_instance_suffix, (*resumption.frozen, *resumption.killed)))
-        self._gaps[node] = _Gap(resumed_s - suspension_downtime_s(resumption), resumed_s, groups)
+        self._gaps[node] = _Gap(*outage_period_s(resumption, wall_s), groups)
 
     def new_periods(
         self, view: ClusterView, stopped_s: Callable[[int], float], wall_s: float

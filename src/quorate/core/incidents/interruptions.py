@@ -13,10 +13,10 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.clone_downtime import CloneDowntime
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
+    outage_period_s,
     restart_duration_s,
     seconds_since_lease_loss,
     serving_time_after_loss_s,
-    suspension_downtime_s,
 )
 from quorate.core.incidents.service_probes import groups_with_failed_probes, unreachable_targets
 from quorate.core.view.cluster_view import ClusterView
@@ -71,6 +71,8 @@ class InterruptionRecorder:
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When each node last stopped, as (time in its member record, time on the local clock)."""
         self._owners: dict[str, tuple[int, str]] = {}
+        self._failed_owners: dict[str, int] = {}
+        """The node whose failure has interrupted each group last."""
         self._clones = CloneDowntime()
         self._instance_owners: dict[str, list[Assignment]] = {}
         """For each cloned group, the assignments of the instances that have worked last."""
@@ -107,7 +109,7 @@ class InterruptionRecorder:
             if kept is not None and group not in self._last_failure_s:
                 self.open[group] = Interruption(since_s=wall_s, cause="on_request")  # its first start is requested
             self._update_group(view, group, wall_s)
-        for node, resumption in self._resumptions.poll(view):
+        for node, resumption in self._resumptions.poll(view, wall_s):
             if not resumption.is_new_incarnation:
                 self._add_suspension(view, node, resumption, wall_s)
             if resumption.silent_ms:
@@ -124,10 +126,10 @@ class InterruptionRecorder:
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Record the downtime that a node's groups had between the expiry and the renewal of the node's lease."""
-        resumed_s = wall_s - resumption.ago_ms / 1000
+        since_s, resumed_s = outage_period_s(resumption, wall_s)
         for group in (*resumption.frozen, *resumption.killed):
             later_s = restart_duration_s(view, node, resumption, group) if group in resumption.killed else 0.0
-            self._add_downtime(group, resumed_s - suspension_downtime_s(resumption), resumed_s + later_s)
+            self._add_downtime(group, since_s, resumed_s + later_s)
 
     def _add_downtime(self, group: str, since_s: float, until_s: float) -> None:
         """Record a suspension. If the group is still down, only move the start of its interruption back."""
@@ -139,20 +141,24 @@ class InterruptionRecorder:
             self.open[group] = made
 
     def _attribute_to_network(self, wall_s: float) -> None:
-        """If several nodes have just reported a network outage, their killed groups had no node failure."""
-        recent = [one for one, at_s in self._silences.values() if wall_s - at_s < SAME_OUTAGE_WINDOW_S]
-        killed = {strip_instance_suffix(own) for one in recent for own in one.killed} if len(recent) > 1 else set()
+        """If several nodes have just reported a network outage, what their groups met in it was no node failure."""
+        outages = {
+            node: outage_period_s(one, at_s)
+            for node, (one, at_s) in self._silences.items()
+            if wall_s - at_s < SAME_OUTAGE_WINDOW_S
+        }
 
-        def corrected(one: Interruption) -> Interruption:
-            return Interruption(since_s=one.since_s, cause="suspension") if one.cause == "node_failure" else one
+        def corrected(group: str, one: Interruption, until_s: float) -> Interruption:
+            outage = outages.get(self._failed_owners.get(group, 0))
+            if one.cause != "node_failure" or outage is None or until_s < outage[0] or outage[1] < one.since_s:
+                return one
+            return Interruption(since_s=min(one.since_s, outage[0]), cause="suspension")
 
-        self.open |= {group: corrected(self.open[group]) for group in killed & self.open.keys()}
-        self.ended = [
-            replace(one, interruption=corrected(one.interruption))
-            if one.group in killed and wall_s - one.until_s < SAME_OUTAGE_WINDOW_S
-            else one
-            for one in self.ended
-        ]
+        if len(outages) > 1:
+            self.open = {group: corrected(group, one, wall_s) for group, one in self.open.items()}
+            self.ended = [
+                replace(one, interruption=corrected(one.group, one.interruption, one.until_s)) for one in self.ended
+            ]
 
     def undecided_groups(self, wall_s: float) -> set[str]:
         """Return the groups whose node failure may still turn out to be a network outage that several nodes report."""
@@ -175,11 +181,14 @@ class InterruptionRecorder:
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
             self._owners.pop(group, None)
+            self._failed_owners.pop(group, None)
             self._instance_owners.pop(group, None)
             self._worked_under.pop(group, None)
             self._requested.discard(group)
             return
         cause, owner = self._cause_and_owner(view, group, wall_s)
+        if cause == "node_failure":
+            self._failed_owners[group] = owner
         failure_s, online_s = last_failure_times(view, group)
         seen_s = self._last_failure_s.get(group, failure_s)
         self._last_failure_s[group] = failure_s

@@ -29,6 +29,8 @@ LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
 SAME_EXPIRY_S: Final = 0.1
 """Two daemons of a node calculate slightly different wall-clock times for one expiry. Every lease is longer."""
+RECENT_SUSPENSION_S: Final = 15.0
+"""Seconds after the end of a suspension within which its incident and its downtime are normally stored."""
 
 
 class _Lapse(MutableState):
@@ -195,13 +197,21 @@ class RegainedLeaseTracker:
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
-    def poll(self, view: ClusterView) -> list[tuple[int, LeaseGapReport]]:
-        """Return (node, report) for each node that regained its lease since the last call; [] on the first call."""
+    def poll(self, view: ClusterView, wall_s: float) -> list[tuple[int, LeaseGapReport]]:
+        """Return (node, report) for each node that regained its lease since the last call.
+
+        The first call returns the recent suspensions, which a previous daemon may or may not have recorded. Only the
+        wall clocks can tell their age.
+        """
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
-        return (
-            [] if seen is None else [(node, one) for node, one in sorted(found.items()) if seen.get(node) != one.at_s]
-        )
+        if seen is not None:
+            return [(node, one) for node, one in sorted(found.items()) if seen.get(node) != one.at_s]
+        return [
+            (node, replace(one, ago_ms=to_ms(wall_s - one.at_s)))
+            for node, one in sorted(found.items())
+            if not one.is_new_incarnation and 0.0 <= wall_s - one.at_s <= RECENT_SUSPENSION_S
+        ]
 
 
 def has_lapsed(report: SentinelReport) -> bool:
@@ -212,6 +222,12 @@ def has_lapsed(report: SentinelReport) -> bool:
 def suspension_downtime_s(resumption: LeaseGapReport) -> float:
     """Return the downtime, in seconds, of the groups that were frozen while their node had no lease."""
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
+
+
+def outage_period_s(resumption: LeaseGapReport, now_s: float) -> tuple[float, float]:
+    """Return when the node stopped serving and when it resumed, on a clock that shows `now_s` as the report arrives."""
+    resumed_s = now_s - resumption.ago_ms / 1000
+    return resumed_s - suspension_downtime_s(resumption), resumed_s
 
 
 def has_exceeded_suspend_limit(view: ClusterView, group: str, resumption: LeaseGapReport) -> bool:

@@ -242,7 +242,7 @@ class OpenIncident:
             end = " and resumed" if others else ", none was restarted"
             outcomes.insert(0, suspended + (f", and a resource of {join_names(failed)} failed" if failed else end))
         if self.lost_instances:
-            outcomes.append(_describe_lost_instances(sorted(self.lost_instances)))
+            outcomes.append(_describe_lost_instances(sorted(set(self.lost_instances))))
         return "; ".join((self._cause(view), *(outcomes or ["no group had to move"])))
 
     def _cause(self, view: ClusterView) -> str:

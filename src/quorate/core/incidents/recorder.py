@@ -5,7 +5,7 @@ restart a group. Nodes that lose their leases at the same time share one inciden
 group is online again or known to stay down.
 
 Every node tracks the incidents, so none is lost if the node that stores them (the coordinator) changes. The first call
-of `IncidentRecorder.update` only takes a baseline and opens no incident.
+of `IncidentRecorder.update` takes a baseline, and opens only the incident of a suspension that has just ended.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from quorate.core.group_run.restart_policy import RETRY_BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
+    outage_period_s,
     restart_duration_s,
     seconds_since_lease_loss,
     serving_time_after_loss_s,
-    suspension_downtime_s,
 )
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
@@ -106,7 +106,7 @@ class IncidentRecorder:
         kept = None if changed is None else list(dict.fromkeys(changed))
         nodes = view.authority.members.keys() if kept is None else _changed_nodes(kept)
         groups = view.groups.keys() if kept is None else changed_groups(kept)
-        resumptions = self._resumptions.poll(view)
+        resumptions = self._resumptions.poll(view, wall_s)
         was_tested = self._tested
         self._tested = {node for node in view.fence_histories if active_power_off_test(view, node, wall_s)}
         if not self._begun:
@@ -116,6 +116,9 @@ class IncidentRecorder:
             self._coordinator = coordinator.record.node if coordinator is not None else 0
             self._cache_assignments(view, view.groups.keys())
             self._given_up = _already_failed_groups(view)
+            for node, resumption in resumptions:
+                if not _has_incident_since(view, node, outage_period_s(resumption, wall_s)[0]):
+                    self._add_resumption(view, node, resumption, now_s)
             return
         for node, resumption in resumptions:
             if not resumption.is_new_incarnation:
@@ -271,8 +274,8 @@ class IncidentRecorder:
         return None
 
     def _add_resumption(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
-        resumed_s = now_s - resumption.ago_ms / 1000
-        began_s, lapsed_s = resumed_s - suspension_downtime_s(resumption), resumed_s - resumption.suspended_ms / 1000
+        began_s, resumed_s = outage_period_s(resumption, now_s)
+        lapsed_s = resumed_s - resumption.suspended_ms / 1000
         made = self._find_related_incident(view, node, began_s, resumed_s, has_run=True)
         made = made or OpenIncident(
             self._unused_id(view.lapses[node].revision), "suspension", node, "", began_s, lapsed_s
@@ -306,6 +309,7 @@ class IncidentRecorder:
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
+                known.began_s = min(known.began_s, outage_period_s(resumption, now_s)[0])
                 # A daemon that started without a lease does not know which groups its node had.
                 owned = tuple(group for group, one in known.affected_groups.items() if one.previous == node)
                 lapsed_s = now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000
@@ -405,6 +409,12 @@ class IncidentRecorder:
         self.ended[known.id] = known.record(view, now_s, wall_s)
         while len(self.ended) > MAX_UNWRITTEN_INCIDENTS:
             del self.ended[next(iter(self.ended))]
+
+
+def _has_incident_since(view: ClusterView, node: int, wall_s: float) -> bool:
+    """Return True if a stored incident of the node has ended after the wall-clock time `wall_s`."""
+    incidents = (known.record for known in view.incidents.values())
+    return any(node in one.nodes and one.began_s + one.duration_ms / 1000 > wall_s for one in incidents)
 
 
 def _new_coordinator_wait_s(view: ClusterView) -> float:
