@@ -11,7 +11,12 @@ from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
 from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS
-from quorate.core.incidents.recorder import MAX_INCIDENT_DURATION_S, RELATED_FAILURE_WAIT_S, IncidentRecorder
+from quorate.core.incidents.recorder import (
+    COORDINATOR_WRITE_WAIT_S,
+    MAX_INCIDENT_DURATION_S,
+    RELATED_FAILURE_WAIT_S,
+    IncidentRecorder,
+)
 from quorate.core.incidents.timeline import FINAL_OUTCOME_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
@@ -215,6 +220,20 @@ def test_daemon_that_starts_just_after_an_outage_records_it_unless_it_is_stored_
     assert found_by_a_new_daemon(2.0) == [incident], "that was an earlier outage"
     cluster.put(keys.INCIDENT + "901", replace(incident, id="901", other_ids=()))
     assert found_by_a_new_daemon(2.0) == []
+
+
+@pytest.mark.parametrize("obstacle", ["", "it began before the daemon", "it is stored under another id"])
+def test_incident_counts_as_missed_only_if_it_was_seen_from_its_start_and_is_not_stored(obstacle: str) -> None:
+    seen = Watched()
+    seen.suspected(2, 0.1 if obstacle == "it began before the daemon" else 10.0)
+    seen.down(2, 10.75)
+    seen.decided("g", 10.76)
+    seen.said("g", 11.0)
+    if obstacle == "it is stored under another id":
+        seen.cluster.put(keys.INCIDENT + "900", replace(seen.one(), id="900", other_ids=()))
+    assert seen.book.missed_incidents(seen.cluster.view, 12.0) == []
+    missed = seen.book.missed_incidents(seen.cluster.view, 11.0 + COORDINATOR_WRITE_WAIT_S)
+    assert missed == ([] if obstacle else [seen.one()])
 
 
 def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> None:

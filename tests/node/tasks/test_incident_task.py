@@ -16,6 +16,7 @@ from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change
 from quorate.core.incidents.planned_moves import MOVE_QUIET_PERIOD_S
+from quorate.core.incidents.recorder import COORDINATOR_WRITE_WAIT_S
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
@@ -30,10 +31,11 @@ NOW = dt.datetime(2026, 12, 20, tzinfo=dt.UTC)
 class Follower:
     """The task of a node, which sees each change of the cache. `now_s` is its clock."""
 
-    def __init__(self, world: NodeInMemory, *, leads: bool) -> None:
+    def __init__(self, world: NodeInMemory, *, leads: bool, node: int = 1) -> None:
         self.world, self.now_s = world, 100.0
         context = GivenContext(world.view, world.store)
         context.is_coordinator, context.clock = leads, world.wall_time_s
+        context.node = node
         self.measurements = context.measurements
         self.task = IncidentTask(context, lambda: self.now_s)
         self.task.on_change(None)
@@ -99,6 +101,28 @@ async def test_history_and_events_tell_how_a_requested_move_went(world: NodeInMe
     ]
     assert change_entry(DisplayClock(NOW, ""), newest).details == f"new disk; {sentence}"
     assert [(event.kind, event.what) for event in world.recent_events(1)] == [("moves_ended", sentence)]
+
+
+async def test_other_node_stores_an_incident_that_a_restarted_coordinator_has_missed(world: NodeInMemory) -> None:
+    lost_node, witness, second_witness = (Follower(world, leads=False, node=node) for node in (1, 2, 3))
+    followers = (lost_node, witness, second_witness)
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    for follower in followers:
+        follower.now_s += 1.0
+        follower.task.on_change([keys.member_key(1)])
+    await world.assign("web", 2, 2, cause="node_lost")
+    await world.report_desired_states("web")
+    for follower in followers:
+        follower.task.on_change(None)
+    await Follower(world, leads=True).write()
+    await witness.write()
+    lost_node.now_s += COORDINATOR_WRITE_WAIT_S
+    await lost_node.write()  # it may have seen the events late
+    assert not world.view.incidents
+    for follower in (witness, second_witness):
+        follower.now_s += COORDINATOR_WRITE_WAIT_S
+        await follower.write()
+    assert [(one.record.nodes, one.record.recorded_by) for one in world.view.incidents.values()] == [((1,), 2)]
 
 
 async def test_failovers_are_counted_by_the_node_that_records_their_incident(world: NodeInMemory) -> None:

@@ -54,6 +54,8 @@ SAME_CAUSE_WINDOW_S = 0.5
 RELATED_FAILURE_WAIT_S = 2.0
 """Seconds that an incident stays open for more nodes with the same cause. After a network outage, the time for their
 links to recover is added (rule 16)."""
+COORDINATOR_WRITE_WAIT_S = 20.0
+"""Seconds after the end of an incident until another node stores it. The coordinator's daemon may have restarted."""
 
 
 class ObservedSuspicion(MutableState):
@@ -91,7 +93,9 @@ class IncidentRecorder:
         incarnation and the end of the test."""
         self._resumptions = RegainedLeaseTracker()
         self._coordinator = 0
-        self._begun = False
+        self._begun_s: float | None = None
+        self._witnessed: dict[str, float] = {}
+        """When each incident in `ended` has ended, if this node has seen all of it in time."""
 
     @property
     def in_progress(self) -> bool:
@@ -109,8 +113,8 @@ class IncidentRecorder:
         resumptions = self._resumptions.poll(view, wall_s)
         was_tested = self._tested
         self._tested = {node for node in view.fence_histories if active_power_off_test(view, node, wall_s)}
-        if not self._begun:
-            self._begun = True
+        if self._begun_s is None:
+            self._begun_s = now_s
             self._members = {node: known.record for node, known in view.authority.members.items()}
             coordinator = view.authority.coordinator
             self._coordinator = coordinator.record.node if coordinator is not None else 0
@@ -145,6 +149,13 @@ class IncidentRecorder:
         if self.ended:
             stored = {own for known in view.incidents.values() for own in known.record.all_ids}
             self.ended = {own: one for own, one in self.ended.items() if stored.isdisjoint(one.all_ids)}
+            self._witnessed = {own: at_s for own, at_s in self._witnessed.items() if own in self.ended}
+
+    def missed_incidents(self, view: ClusterView, now_s: float) -> list[Incident]:
+        """Return the ended incidents that the coordinator should have stored by now, and that this node may store."""
+        ended_by_s = now_s - COORDINATOR_WRITE_WAIT_S
+        overdue = (one for own, one in self.ended.items() if self._witnessed.get(own, now_s) <= ended_by_s)
+        return [one for one in overdue if not any(_has_incident_since(view, node, one.began_s) for node in one.nodes)]
 
     def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
@@ -407,6 +418,9 @@ class IncidentRecorder:
             return
         del self._open[known.id]
         self.ended[known.id] = known.record(view, now_s, wall_s)
+        was_away = known.cause == "node_lost" and self._node in known.lost
+        if self._begun_s is not None and self._begun_s < known.began_s and not was_away:
+            self._witnessed[known.id] = now_s
         while len(self.ended) > MAX_UNWRITTEN_INCIDENTS:
             del self.ended[next(iter(self.ended))]
 

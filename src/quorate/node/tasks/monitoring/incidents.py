@@ -1,23 +1,22 @@
 """Track incidents (failures and the recovery from them) and planned moves, and record them in etcd.
 
-Every node tracks incidents with `core.incidents`, but only the coordinator (the elected leader node) writes them to
-etcd. So if the coordinator fails, its successor can still record an incident. All nodes derive the same ID for an
-incident, so none is recorded twice.
+Every node tracks incidents with `core.incidents`, and the coordinator (the elected leader node) writes them to etcd. So
+if the coordinator fails, its successor can still record an incident. If its daemon restarts and misses one, another
+node writes it later. All nodes derive the same ID for an incident, so none is recorded twice.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Collection
-from typing import Final, TypeVar
+from typing import Final
 
-from quorate.core.authority.authority_view import Versioned
 from quorate.core.incidents.planned_moves import MoveRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.monitoring.incident import incident_sort_key
-from quorate.model.records import Delete, KeyUnchanged, Put, Write, unchanged_guard
+from quorate.model.records import Delete, Guard, KeyAbsent, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -27,8 +26,6 @@ MAX_INCIDENT_RECORDS: Final = 100
 MAX_PLANNED_MOVE_RECORDS: Final = 100
 POLL_INTERVAL_S: Final = 1.0
 RETRY_INTERVAL_S: Final = 5.0
-
-V = TypeVar("V", bound=Value)
 
 
 class IncidentTask:
@@ -77,28 +74,33 @@ class IncidentTask:
             self._moves.update(self._view, changed, self._now_s())
 
     async def write(self) -> None:
-        """Record finished incidents and moves, if this node is the coordinator. May raise StoreError."""
-        for incident in tuple(self._recorder.ended.values()):
+        """Record finished incidents and moves. Other nodes write only what the coordinator has missed.
+
+        May raise StoreError.
+        """
+        leads, recorder = self._context.leads(), self._recorder
+        for incident in [*recorder.ended.values()] if leads else recorder.missed_incidents(self._view, self._now_s()):
             made = replace(incident, recorded_by=self._context.node)
-            if await self._write_record(keys.INCIDENT + incident.id, made, None, self._surplus_incidents()):
+            guards = [KeyAbsent(keys.INCIDENT + own) for own in incident.all_ids]
+            if await self._write_record(keys.INCIDENT + incident.id, made, guards, self._surplus_incidents()):
                 log.info("incident", detail=incident.summary)
                 groups = len(incident.groups) + incident.more_groups
                 self._context.measurements.count_failovers(incident.cause, groups, incident.durations)
-        for revision, moves in tuple(self._moves.ended.items()):
-            known = self._view.planned_moves.get(revision)
+        for revision, moves in tuple(self._moves.ended.items()) if self._context.leads() else ():
+            key, known = f"{keys.PLANNED_MOVES}{revision}", self._view.planned_moves.get(revision)
             surplus = self._surplus_moves() if known is None else []
-            if await self._write_record(f"{keys.PLANNED_MOVES}{revision}", moves, known, surplus):
+            if await self._write_record(key, moves, [unchanged_guard(key, known)], surplus):
                 previous = known.record.total if known is not None else 0
                 self._context.measurements.moves += moves.total - previous
 
-    async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
+    async def _write_record(self, key: str, made: Value, guards: list[Guard], surplus: list[str]) -> bool:
         """Write the incident or move `made` to etcd, and delete the old records `surplus`. Return True on success."""
         coordinator = self._view.authority.coordinator
-        if coordinator is None or not self._context.leads():
+        if coordinator is None:
             return False
-        guards = (KeyUnchanged(keys.COORDINATOR, coordinator.revision), unchanged_guard(key, known))
         writes: list[Write] = [Put(key, encode(made)), *map(Delete, surplus)]
-        return (await self._store.commit(guards, writes)).succeeded
+        has_same_coordinator = KeyUnchanged(keys.COORDINATOR, coordinator.revision)
+        return (await self._store.commit((has_same_coordinator, *guards), writes)).succeeded
 
     def _surplus_incidents(self) -> list[str]:
         known = sorted(self._view.incidents, key=incident_sort_key)
