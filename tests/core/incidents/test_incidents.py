@@ -236,6 +236,18 @@ def test_incident_counts_as_missed_only_if_it_was_seen_from_its_start_and_is_not
     assert missed == ([] if obstacle else [seen.one()])
 
 
+def test_daemon_that_starts_while_a_node_is_suspected_counts_from_the_last_heartbeat() -> None:
+    seen = Watched()
+    suspicion = SuspicionRecord(id="m", author=1, epoch=1, silent_ms=500, at_s=WALL_S + 10.0)
+    seen.cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    seen.book = IncidentRecorder(1)
+    seen.see(12.0, None)
+    seen.down(2, 13.0)
+    seen.decided("g", 13.1)
+    seen.said("g", 13.2)
+    assert seen.one().duration_ms == 3700
+
+
 def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> None:
     """It did so when it became the coordinator, and one event had two incidents."""
     seen, other = Watched(), IncidentRecorder()

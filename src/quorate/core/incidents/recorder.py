@@ -116,6 +116,8 @@ class IncidentRecorder:
         if self._begun_s is None:
             self._begun_s = now_s
             self._members = {node: known.record for node, known in view.authority.members.items()}
+            for node in view.authority.members:  # a node may be suspected already
+                self._check_member(view, node, now_s, wall_s, is_tested=False)
             coordinator = view.authority.coordinator
             self._coordinator = coordinator.record.node if coordinator is not None else 0
             self._cache_assignments(view, view.groups.keys())
