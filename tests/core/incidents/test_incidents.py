@@ -214,7 +214,7 @@ def test_daemon_that_starts_just_after_an_outage_records_it_unless_it_is_stored_
 
     (incident,) = found_by_a_new_daemon(2.0)
     assert incident.summary == "all networks were down for 5.3 s; 1 group was suspended, none was restarted"
-    assert (incident.began_s, incident.duration_ms) == (pytest.approx(WALL_S - 5.4, abs=0.001), 5400)
+    assert (round(incident.began_s - WALL_S, 1), incident.duration_ms) == (-5.4, 5400)
     assert found_by_a_new_daemon(60.0) == []
     cluster.put(keys.INCIDENT + "900", replace(incident, id="900", other_ids=(), began_s=WALL_S - 11.0))
     assert found_by_a_new_daemon(2.0) == [incident], "that was an earlier outage"

@@ -81,7 +81,7 @@ class IncidentTask:
         leads, recorder = self._context.leads(), self._recorder
         for incident in [*recorder.ended.values()] if leads else recorder.missed_incidents(self._view, self._now_s()):
             made = replace(incident, recorded_by=self._context.node)
-            guards = [KeyAbsent(keys.INCIDENT + own) for own in incident.all_ids]
+            guards: list[Guard] = [KeyAbsent(keys.INCIDENT + own) for own in incident.all_ids]
             if await self._write_record(keys.INCIDENT + incident.id, made, guards, self._surplus_incidents()):
                 log.info("incident", detail=incident.summary)
                 groups = len(incident.groups) + incident.more_groups
