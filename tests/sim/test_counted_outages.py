@@ -1,4 +1,4 @@
-"""Incidents and the availability count an outage from the moment when the node could run no resources any more."""
+"""Incidents and the availability count an outage from the moment when clients were no longer served."""
 
 from __future__ import annotations
 
@@ -41,16 +41,18 @@ def recorded(options: Options) -> tuple[dict[int, float], IncidentRecorder, Inte
 
 
 @pytest.mark.parametrize("seed", range(1, 5))
-def test_outage_counts_from_the_end_of_the_lease_if_the_node_returns_or_another_node_takes_over(seed: int) -> None:
+def test_outage_that_kills_all_groups_counts_from_the_last_heartbeat_and_names_the_end_of_each_lease(seed: int) -> None:
     """The seed decides if the other node's proof or its join request comes first."""
     ends, incidents, interruptions = recorded(
         Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0, can_suspend=False)
     )
     (incident,) = incidents.ended.values()
-    assert incident.began_s == pytest.approx(min(ends.values()), abs=0.1)
-    assert incident.duration_ms > 1000 * (HEALED_S - 0.1 - min(ends.values()))
+    assert incident.began_s == pytest.approx(CUT_S, abs=0.2)
+    assert incident.duration_ms > 1000 * (HEALED_S - 0.1 - CUT_S)
+    expired = [one.at_ms / 1000 for one in incident.timeline if one.what == "may run no resources any more"]
+    assert [incident.began_s + at_s for at_s in expired] == pytest.approx(sorted(ends.values()), abs=0.1)
     found = [one.interruption for one in interruptions.ended if one.interruption.cause == "suspension"]
-    assert [one.since_s for one in found] == pytest.approx([min(ends.values()) + 0.05] * 3, abs=0.1)
+    assert [one.since_s for one in found] == pytest.approx([CUT_S] * 3, abs=0.2)
 
 
 @pytest.mark.parametrize("seed", range(1, 5))

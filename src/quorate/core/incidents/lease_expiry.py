@@ -99,10 +99,11 @@ class LeaseExpiryTracker:
                 was_reached=not is_alone or self._received_packets() != self._received_when_alone,
             )
         last = self._last
+        for lapse in filter(None, (*self._unreported, last)):  # the lease can be back before the heartbeats
+            if not lapse.heard_again_at and any(not one.silent and one.boot_id in lapse.boots for one in report.heard):
+                lapse.heard_again_at = report.now
         if last is None:
             return
-        if not last.heard_again_at and any(not one.silent and one.boot_id in last.boots for one in report.heard):
-            last.heard_again_at = report.now
         if report.suspended is not None:
             last.frozen = report.suspended
         elif report.lease_until > last.since:
