@@ -8,6 +8,7 @@ executed after its caller gave up, as in a real network.
 from __future__ import annotations
 
 import asyncio
+import socket
 from types import TracebackType
 from typing import Self
 
@@ -46,7 +47,7 @@ class TcpProxy:
         self.cut()
         for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await asyncio.gather(asyncio.sleep(0), *self._tasks, return_exceptions=True)  # the server closes meanwhile
 
     @property
     def url(self) -> str:
@@ -95,7 +96,11 @@ class TcpProxy:
     def cut(self) -> None:
         """Break every connection and refuse new ones."""
         if self._server is not None:
-            self._server.close()
+            # asyncio leaks a connection that it has accepted in the same iteration in which the server is closed.
+            loop, (listener,) = asyncio.get_running_loop(), self._server.sockets
+            loop.remove_reader(listener.fileno())
+            listener.shutdown(socket.SHUT_RDWR)
+            loop.call_soon(self._server.close)
             self._server = None
         for writer in self._open:
             writer.transport.abort()
