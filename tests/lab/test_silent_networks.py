@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import datetime as dt
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -114,13 +115,19 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
 def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
     cluster: Cluster, next_daemon_starts: str
 ) -> None:
-    def new_incidents() -> dict[str, str]:
-        return {own: text for own, text in incidents(cluster).items() if own not in known}
+    def covering(moment: dt.datetime) -> list[tuple[str, str]]:
+        """Incidents of earlier tests can be stored late, and a busy node can lose its lease again afterwards."""
+        return [
+            (one["id"], one["summary"])
+            for one in listed(cluster, "node1", "incidents", "incident", "list")
+            if 0 < (moment - dt.datetime.fromisoformat(one["at"])) / dt.timedelta(milliseconds=1) < one["duration_ms"]
+        ]
 
     with under_watch(cluster):
-        known, kept, lab = incidents(cluster), server(cluster), cluster.lab
+        kept, lab = server(cluster), cluster.lab
         lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
+        suspended_at = dt.datetime.now(dt.UTC)
         if next_daemon_starts == "after the outage":
             lab.freeze(PREFERRED_NODE, "daemon")
             lab.heal()
@@ -129,12 +136,11 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
         if next_daemon_starts == "during the outage":
             until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(lab, 2, "status").stderr)
         cluster.restore()
-        until("the incident is recorded", lambda: bool(new_incidents()))
-        # On a busy machine, a lease can expire again right after the outage. That is a later incident.
-        first, summary = min(new_incidents().items(), key=lambda one: float(one[0]))
+        until("the incident is recorded", lambda: bool(covering(suspended_at)))
+        ((incident, summary),) = covering(suspended_at)
         assert summary.startswith("all networks were down")
         assert "1 group was suspended" in summary
-        timeline = listed(cluster, "node1", "timeline", "incident", "show", first)
+        timeline = listed(cluster, "node1", "timeline", "incident", "show", incident)
         assert any(one["node"] == PREFERRED_NODE and "restart of its daemon" in one["what"] for one in timeline)
 
 
