@@ -15,6 +15,7 @@ from quorate.core.incidents.recorder import IncidentRecorder
 pytestmark = pytest.mark.slow
 
 CUT_S, HEALED_S = 20.0, 26.0
+LAST_HEARTBEAT_S = CUT_S - 0.05  # half a heartbeat interval before the partition
 
 
 def recorded(options: Options) -> tuple[dict[int, float], IncidentRecorder, InterruptionRecorder]:
@@ -47,12 +48,12 @@ def test_outage_that_kills_all_groups_counts_from_the_last_heartbeat_and_names_t
         Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0, can_suspend=False)
     )
     (incident,) = incidents.ended.values()
-    assert incident.began_s == pytest.approx(CUT_S, abs=0.2)
+    assert incident.began_s == pytest.approx(LAST_HEARTBEAT_S, abs=0.1)
     assert incident.duration_ms > 1000 * (HEALED_S - 0.1 - CUT_S)
     expired = [one.at_ms / 1000 for one in incident.timeline if one.what == "may run no resources any more"]
     assert [incident.began_s + at_s for at_s in expired] == pytest.approx(sorted(ends.values()), abs=0.1)
     found = [one.interruption for one in interruptions.ended if one.interruption.cause == "suspension"]
-    assert [one.since_s for one in found] == pytest.approx([CUT_S] * 3, abs=0.2)
+    assert [one.since_s for one in found] == pytest.approx([LAST_HEARTBEAT_S] * 3, abs=0.1)
 
 
 @pytest.mark.parametrize("seed", range(1, 5))
