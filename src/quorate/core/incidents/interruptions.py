@@ -141,7 +141,7 @@ class InterruptionRecorder:
             self.open[group] = made
 
     def _attribute_to_network(self, wall_s: float) -> None:
-        """If several nodes have just reported a network outage, what their groups met in it was no node failure."""
+        """If several nodes have just reported a network outage, count the node failures during it as suspensions."""
         outages = {
             node: outage_period_s(one, at_s)
             for node, (one, at_s) in self._silences.items()

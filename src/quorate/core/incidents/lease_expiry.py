@@ -226,7 +226,7 @@ def suspension_downtime_s(resumption: LeaseGapReport) -> float:
 
 
 def outage_period_s(resumption: LeaseGapReport, now_s: float) -> tuple[float, float]:
-    """Return when the node stopped serving and when it resumed, on a clock that shows `now_s` as the report arrives."""
+    """Return the start and the end of a node's outage, in seconds. `now_s` is the time at which the report arrived."""
     resumed_s = now_s - resumption.ago_ms / 1000
     return resumed_s - suspension_downtime_s(resumption), resumed_s
 

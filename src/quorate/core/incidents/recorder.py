@@ -55,7 +55,7 @@ RELATED_FAILURE_WAIT_S = 2.0
 """Seconds that an incident stays open for more nodes with the same cause. After a network outage, the time for their
 links to recover is added (rule 16)."""
 COORDINATOR_WRITE_WAIT_S = 20.0
-"""Seconds after the end of an incident until another node stores it. The coordinator's daemon may have restarted."""
+"""Seconds that other nodes wait for the coordinator to store an ended incident, before they store it."""
 
 
 class ObservedSuspicion(MutableState):
@@ -94,8 +94,8 @@ class IncidentRecorder:
         self._resumptions = RegainedLeaseTracker()
         self._coordinator = 0
         self._begun_s: float | None = None
-        self._witnessed: dict[str, float] = {}
-        """When each incident in `ended` has ended, if this node has seen all of it in time."""
+        self._ended_at_s: dict[str, float] = {}
+        """End times of the incidents in `ended` that began after this daemon's start, except this node's failures."""
 
     @property
     def in_progress(self) -> bool:
@@ -151,12 +151,12 @@ class IncidentRecorder:
         if self.ended:
             stored = {own for known in view.incidents.values() for own in known.record.all_ids}
             self.ended = {own: one for own, one in self.ended.items() if stored.isdisjoint(one.all_ids)}
-            self._witnessed = {own: at_s for own, at_s in self._witnessed.items() if own in self.ended}
+            self._ended_at_s = {own: at_s for own, at_s in self._ended_at_s.items() if own in self.ended}
 
     def missed_incidents(self, view: ClusterView, now_s: float) -> list[Incident]:
         """Return the ended incidents that the coordinator should have stored by now, and that this node may store."""
         ended_by_s = now_s - COORDINATOR_WRITE_WAIT_S
-        overdue = (one for own, one in self.ended.items() if self._witnessed.get(own, now_s) <= ended_by_s)
+        overdue = (one for own, one in self.ended.items() if self._ended_at_s.get(own, now_s) <= ended_by_s)
         return [one for one in overdue if not any(_has_incident_since(view, node, one.began_s) for node in one.nodes)]
 
     def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
@@ -422,7 +422,7 @@ class IncidentRecorder:
         self.ended[known.id] = known.record(view, now_s, wall_s)
         was_away = known.cause == "node_lost" and self._node in known.lost
         if self._begun_s is not None and self._begun_s < known.began_s and not was_away:
-            self._witnessed[known.id] = now_s
+            self._ended_at_s[known.id] = now_s
         while len(self.ended) > MAX_UNWRITTEN_INCIDENTS:
             del self.ended[next(iter(self.ended))]
 
