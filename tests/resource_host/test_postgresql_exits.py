@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import shutil
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -64,6 +65,68 @@ async def test_replica_that_missed_two_promotions_in_one_wal_file_gets_a_new_bas
             await second.position()
     await second.rebuild(at(1))
     await watch_until(second, 2, "TABLE late", "arrived")
+
+
+@pytest.mark.needs("postgresql")
+@pytest.mark.root
+@pytest.mark.parametrize("received", [0, pytest.param(16_384, marks=variant)])
+async def test_replica_that_crashed_during_a_timeline_switch_has_all_its_commits(
+    replicas: Replicas, received: int
+) -> None:
+    """A standby streams the first segment of a new timeline from its start. That file hides the previous timeline's."""
+    second = replicas[2]
+    await replicas.start(2)
+    await ask(1, "CREATE TABLE early AS SELECT generate_series(1, 5000)")
+    await replicas[1].offline()
+    before = (await replicas.sealed_positions(2))[2]
+    await second.terminate()
+    await replicas.promote(1, 2)
+    source, target = (replicas.directory / node / "pg_wal" for node in ("n1", "n2"))
+    segment = min(source.glob("00000002" + "?" * 16))
+    whole = segment.read_bytes()
+    (target / segment.name).write_bytes(whole[:received].ljust(len(whole), b"\0"))
+    shutil.copy(source / "00000002.history", target)
+    for name in (segment.name, "00000002.history"):
+        shutil.chown(target / name, target.owner())
+    await second.seal()
+    async with asyncio.timeout(TIMEOUT_S):
+        while (after := await second.position()) is None:
+            pass
+    assert after == before
+    await ask(1, "CREATE TABLE late AS SELECT 'arrived'")
+    await second.stand_by(at(1))
+    await watch_until(second, 2, "TABLE late", "arrived")
+
+
+@pytest.mark.needs("postgresql")
+@variant
+@pytest.mark.root
+async def test_replica_whose_wal_ends_before_a_consistent_state_is_stalled_and_rebuilt(
+    replicas: Replicas, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    second = replicas[2]
+    await replicas.start(2)
+    await second.terminate()
+    for file in (replicas.directory / "n2/pg_wal").glob("0*"):
+        file.unlink()
+    monkeypatch.setattr(lag, "CONNECT_STALL_TIMEOUT_S", 0.0)
+    await second.stand_by(at(1))
+    async with asyncio.timeout(TIMEOUT_S):
+        while "its own WAL ends before it can accept connections" not in second.details().stall:
+            assert await second.fits()
+        monkeypatch.setattr(lag, "REBUILD_AFTER_STALL_S", 2.0)
+        while await second.fits():
+            assert await second.position() is None
+    await second.rebuild(at(1))
+    await ask(1, "CREATE TABLE late AS SELECT 'arrived'")
+    await watch_until(second, 2, "TABLE late", "arrived")
+
+
+def test_replica_that_replays_its_own_wal_for_a_long_time_is_not_rebuilt() -> None:
+    stall = lag.StallDetector(0.0)
+    for now_s in range(0, 1000, 10):
+        stall.record_no_response(now_s, waits_for_wal=now_s % 100 != 0)
+        assert not stall.needs_rebuild("", now_s)
 
 
 @pytest.mark.parametrize(

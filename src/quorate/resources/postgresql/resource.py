@@ -311,6 +311,8 @@ class Postgresql(ReplicatedType):
                 raise ResourceFailed(f"the standby has exited: {await self._server.startup_error()}")
             position = self._sealed_at or await self._standby_position()
             if position is None:
+                if self._is_sealed and self._server.start_result != "answered":
+                    await self._check_startup(self._followed)
                 return False
             if (primary := await self._rebuilder.query_state(self._followed)) is None:
                 return False
@@ -328,6 +330,13 @@ class Postgresql(ReplicatedType):
             except QueryFailed:
                 return False
         return True
+
+    async def _check_startup(self, primary: Replica) -> None:
+        """Notice a standby that needs WAL from the primary to start. It gets none, because its position is unknown."""
+        waits_for_wal = await self._server.waits_for_wal()
+        self._stall.record_no_response(unfrozen_time_s(), waits_for_wal=waits_for_wal)
+        if waits_for_wal:
+            await self._rebuilder.query_state(primary)  # only a primary that responds can replace the data
 
     @override
     async def seal(self) -> None:

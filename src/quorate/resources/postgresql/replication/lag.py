@@ -50,16 +50,22 @@ class StallDetector:
     def __init__(self, now_s: float) -> None:
         self._worked_s = self._excused_s = now_s
         self._last: WalStatus | None = None
-        self._is_connected = False
+        self._is_connected = self._lacks_wal = False
 
     def record(self, state: WalStatus, now_s: float) -> None:
         """Record the standby's WAL status, and whether it has made progress.
 
         A brief connection does not count as progress: a standby that hits an invalid WAL record keeps reconnecting.
         """
-        last, self._last = self._last, state
+        last, self._last, self._lacks_wal = self._last, state, False
         self._is_connected = state.is_streaming and last is not None and last.receiver == state.receiver
         if (last is not None and state.newest_lsn > last.newest_lsn) or (self._is_connected and state.replay == "idle"):
+            self._worked_s = now_s
+
+    def record_no_response(self, now_s: float, *, waits_for_wal: bool) -> None:
+        """Record that a sealed standby accepts no connections. It never will if it keeps waiting for more WAL."""
+        self._lacks_wal = waits_for_wal
+        if not waits_for_wal:
             self._worked_s = now_s
 
     def needs_rebuild(self, primary_problem: str, now_s: float) -> bool:
@@ -67,7 +73,8 @@ class StallDetector:
 
         Call this after each query to the primary, with that query's error (or "") in `primary_problem`.
         """
-        if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
+        is_busy = not self._lacks_wal if self._last is None else self._last.replay in {"paused", "blocked"}
+        if primary_problem or self._is_connected or is_busy:
             self._excused_s = now_s
         return now_s - max(self._worked_s, self._excused_s) >= REBUILD_AFTER_STALL_S
 
@@ -75,7 +82,9 @@ class StallDetector:
         """Return why the standby is stalled, or "" if it is not. `primary_problem` is any error from the primary."""
         if now_s - self._worked_s < (REPLAY_STALL_TIMEOUT_S if self._is_connected else CONNECT_STALL_TIMEOUT_S):
             return ""
-        if self._last is None:  # sealed until the primary responds, or still replaying its own WAL
+        if self._lacks_wal:
+            return primary_problem or "its own WAL ends before it can accept connections, so it needs a new base backup"
+        if self._last is None:  # sealed until the primary responds
             return primary_problem
         if self._last.replay == "paused":
             return "somebody has paused it; run SELECT pg_wal_replay_resume() there"

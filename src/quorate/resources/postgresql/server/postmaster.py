@@ -66,6 +66,7 @@ KILL_PREAUTH_BACKENDS_SCRIPT: Final = read_script(__file__, "end-silent-clients"
 PREAUTH_BACKEND_GRACE_S: Final = 0.5
 KILL_ARCHIVER_SCRIPT: Final = read_script(__file__, "end-archiver")
 ARCHIVER_GRACE_S: Final = 2.0
+STARTUP_SLEEPS_SCRIPT: Final = read_script(__file__, "startup-sleeps")
 MERGE_CA_FILES_SCRIPT: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS_SCRIPT: Final = read_script(__file__, "read-settings")
 SUPPRESSED_LOG_MESSAGES: Final = (
@@ -276,6 +277,10 @@ class Server:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
         result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_LOG_FILE))
         return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
+
+    async def waits_for_wal(self) -> bool:
+        """Return True if a standby is not replaying WAL at this moment. This needs no connection."""
+        return (await self.run(*shell_command(STARTUP_SLEEPS_SCRIPT, self.settings.data_directory))).exit_code == 0
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute SQL statements on a persistent local connection, and return all rows. May raise QueryFailed.
