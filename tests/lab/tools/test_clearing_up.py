@@ -117,7 +117,8 @@ def test_lab_can_be_created_used_and_removed_on_the_command_line(directory: Path
     assert again.returncode == 1
     assert "there is already a lab" in again.stderr
     assert "node1    on      a=10.77.1.1" in quorate("status").stdout
-    assert quorate("down").returncode == 0
+    down = quorate("down")
+    assert (down.returncode, down.stdout) == (0, "lab interrupted is deleted\n")
     assert left_behind(directory) == []
     assert "there is no lab" in quorate("status").stderr
     assert "there was no lab" in quorate("down").stdout

@@ -114,7 +114,7 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
             f"First make sure that {absent} {are} off, or groups will run twice."
         )
     return (
-        f"{condition} Run on {named[forcing.node]}, which has the newest data that are left: "
+        f"{condition} Run only on {named[forcing.node]}, which has the newest data of the nodes that respond: "
         f"systemctl stop quorate; quorate cluster start --force-quorum{without}; systemctl start quorate"
     )
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import signal
 import sys
 from collections.abc import Callable
@@ -172,6 +173,8 @@ def down(name: str) -> None:
     Example:
       quorate lab down
     """
+    with contextlib.suppress(LabError):  # QUORATE_LAB can select a lab of another name
+        name = Lab.find(name).plan.name
     current = destroy_lab(default_directory(name))
     echo(f"lab {name} is deleted" if current else f"there was no lab {name}")
 
