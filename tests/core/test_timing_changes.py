@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import replace
 
 import pytest
@@ -259,6 +260,25 @@ def test_daemon_that_starts_after_the_outage_reports_it_unless_a_previous_daemon
     assert started_daemon(cluster, 20.0, WALL_S + 20.003).status(20.0, WALL_S + 20.003) is None
     stepped_s = WALL_S + 5000.0
     assert started_daemon(cluster, 100.0, stepped_s).status(100.0, stepped_s) is None
+
+
+def test_packets_that_arrive_while_a_new_daemon_reads_about_the_outage_do_not_shorten_it() -> None:
+    cluster = with_groups()
+    lapses = LeaseExpiryTracker(2, cluster.view, itertools.count().__next__)
+    lapses.handle_report(first_report_after_an_outage(14.0), WALL_S + 14.0)
+    resumption = written(cluster, lapses, 14.0).resumption
+    assert resumption is not None
+    assert resumption.since_heard_ms == 4000
+
+
+def test_suspended_group_is_reported_even_if_it_has_moved_away_since() -> None:
+    cluster = with_groups()
+    lapses = started_daemon(cluster, 14.0, WALL_S + 14.0)
+    cluster.member(1)
+    cluster.assigned(1, "calm", at_s=WALL_S + 13.0)
+    resumption = written(cluster, lapses, 14.0).resumption
+    assert resumption is not None
+    assert (resumption.frozen, resumption.killed) == (("calm",), ("strict",))
 
 
 @pytest.mark.parametrize(("stalled_at", "advised"), [(0.0, "heard no other node for 4.0 s"), (9.0, "stalled")])

@@ -9,13 +9,14 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import make_group, make_resource, problems_of, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from in_memory.task_context import GivenContext
+from in_memory.task_context import NOWHERE, REPORT, GivenContext
 
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.groups.group import start_group, stop_group
 from quorate.control.queries.availability import list_availability
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
 from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
 from quorate.model.resources.workload import ResourceState, ResourceStatus
 from quorate.node.tasks.monitoring.availability import AvailabilityTask
@@ -29,8 +30,8 @@ NEW_YEAR_S = datetime(2027, 1, 1, tzinfo=UTC).timestamp()
 class Follower:
     """The task of a node, which sees each change of the cache."""
 
-    def __init__(self, world: NodeInMemory, *, leads: bool = True) -> None:
-        self.context = GivenContext(world.view, world.store)
+    def __init__(self, world: NodeInMemory, *, leads: bool = True, root: Path = NOWHERE) -> None:
+        self.context = GivenContext(world.view, world.store, root=root)
         self.context.is_coordinator, self.context.clock = leads, world.wall_time_s
         self.world, self.task = world, AvailabilityTask(self.context)
         self.task.on_change(None)
@@ -157,6 +158,77 @@ async def test_restart_that_is_over_before_its_report_counts_as_well(world: Node
     follower.see()
     await follower.write()
     assert await causes(world) == {"resource_failure": (1, 0.25)}
+
+
+def start_daemon(world: NodeInMemory, root: Path, incarnation: str) -> Follower:
+    follower = Follower(world, root=root)
+    follower.context.report = replace(REPORT, incarnation=incarnation)
+    follower.task.restore()
+    return follower
+
+
+@pytest.mark.parametrize("ends", ["before the restart", "between the daemons", "after the restart"])
+async def test_interruption_that_is_not_stored_yet_survives_a_restart_of_the_daemon(
+    world: NodeInMemory, tmp_path: Path, ends: str
+) -> None:
+    previous = start_daemon(world, tmp_path, "1.a")
+    await previous.write()
+    world.now_s += 100
+    await world.report_states("web", {"site": "failed"})
+    previous.see()
+    world.now_s += 3
+    if ends == "before the restart":
+        await world.report_desired_states("web")
+        previous.see()
+    await previous.task.save()
+    if ends == "between the daemons":
+        group = world.group_id("web")
+        known = world.view.facts[1, group].record
+        online = dict.fromkeys(known.resources, ResourceStatus(state="online", changed_at_s=world.now_s))
+        await world.put((keys.group_status_key(1, group), replace(known, resources=online)))
+        world.now_s += 1
+    follower = start_daemon(world, tmp_path, "1.a")
+    await world.report_desired_states("web")
+    follower.see()
+    world.now_s += 5
+    await follower.write()
+    assert await causes(world) == {"resource_failure": (1, 3)}
+
+
+async def test_node_that_was_away_does_not_continue_the_interruptions_that_it_knew(
+    world: NodeInMemory, tmp_path: Path
+) -> None:
+    previous = start_daemon(world, tmp_path, "1.a")
+    await previous.write()
+    await world.report_states("web", {"site": "failed"})
+    previous.see()
+    await previous.task.save()
+    world.now_s += 100
+    await world.report_desired_states("web")
+    await start_daemon(world, tmp_path, "1.b").write()
+    assert await causes(world) == {}
+
+
+@pytest.mark.parametrize("has_ended", [True, False])
+async def test_late_report_of_a_suspension_does_not_include_the_next_interruption(
+    world: NodeInMemory, *, has_ended: bool
+) -> None:
+    follower = Follower(world)
+    await follower.write()
+    world.now_s += 100
+    await world.report_states("web", {"site": "failed"})
+    follower.see()
+    world.now_s += 1
+    if has_ended:
+        await world.report_desired_states("web")
+        follower.see()
+    late = LeaseGapReport(at_s=world.now_s - 3, ago_ms=3000, suspended_ms=4000, frozen=(world.group_id("web"),))
+    await world.put((keys.node_status_key(1, "lapses"), LeaseExpiryStatus(resumption=late)))
+    follower.see()
+    await world.report_desired_states("web")
+    follower.see()
+    await follower.write()
+    assert await causes(world) == {"suspension": (1, 4), "resource_failure": (1, 1)}
 
 
 async def test_long_outage_is_divided_among_months_and_survives_a_restart_of_all_nodes(world: NodeInMemory) -> None:

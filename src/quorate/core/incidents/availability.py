@@ -9,7 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, last_state_change_s
+from quorate.core.incidents.interruptions import (
+    OUTAGE_END_TOLERANCE_S,
+    EndedInterruption,
+    InterruptionRecorder,
+    last_state_change_s,
+)
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.monitoring.availability import (
@@ -24,7 +29,6 @@ from quorate.model.monitoring.availability import (
 RECORD_ONGOING_OUTAGE_AFTER_S: Final = 60.0
 COORDINATOR_LIVENESS_PERIOD_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
-OUTAGE_END_TOLERANCE_S: Final = 0.5
 ASSUME_QUORUM_LOSS_AFTER_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
 QUORUM_LOSS_BACKDATE_WINDOW_S: Final = 120.0
@@ -85,7 +89,7 @@ def availability_updates(
         return made.get(group) or known[group]
 
     decided = view.stored_groups.keys() - recorder.undecided_groups(wall_s)
-    for one in recorder.ended:
+    for one in sorted(recorder.ended, key=lambda one: one.interruption.since_s):  # a suspension is reported late
         if one.group in decided and _is_new(one, current(one.group)):
             made[one.group] = with_interruption(current(one.group), one.interruption, one.until_s, month_of)
     for group in filter(decided.__contains__, view.stored_groups):

@@ -6,6 +6,7 @@ coordinator therefore also knows the outages that the previous one had not store
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import Final
 
@@ -21,7 +22,7 @@ from quorate.core.incidents.lease_expiry import (
 from quorate.core.incidents.service_probes import groups_with_failed_probes, unreachable_targets
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import LocalValue, replace
+from quorate.model.base import Value, replace
 from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
@@ -40,14 +41,23 @@ OWNER_REPORTED_CAUSES: Final = frozenset({"other", "planned_move", "resource_fai
 REQUESTED_START_GRACE_S: Final = 60.0
 SAME_OUTAGE_WINDOW_S: Final = 30.0
 INTERRUPTION_RETENTION_S: Final = 300.0
+OUTAGE_END_TOLERANCE_S: Final = 0.5
 
 
-class EndedInterruption(LocalValue):
+class EndedInterruption(Value, frozen=True):
     """A finished period of downtime of one group."""
 
     group: str
     interruption: Interruption
     until_s: float
+
+
+class KnownInterruptions(Value, frozen=True, kw_only=True):
+    """What a daemon hands over to the next daemon of the same incarnation, which could not learn it from etcd."""
+
+    incarnation: str
+    open: dict[str, Interruption] = {}
+    ended: tuple[EndedInterruption, ...] = ()
 
 
 class InterruptionRecorder:
@@ -128,14 +138,21 @@ class InterruptionRecorder:
         """Record the downtime that a node's groups had between the expiry and the renewal of the node's lease."""
         since_s, resumed_s = outage_period_s(resumption, wall_s)
         for group in (*resumption.frozen, *resumption.killed):
-            later_s = restart_duration_s(view, node, resumption, group) if group in resumption.killed else 0.0
-            self._add_downtime(group, since_s, resumed_s + later_s)
+            if group in resumption.killed:
+                self._add_downtime(group, since_s, resumed_s + restart_duration_s(view, node, resumption, group))
+            else:  # it has worked again, so a later interruption has another cause
+                self._add_downtime(group, since_s, resumed_s, next_s=resumed_s + OUTAGE_END_TOLERANCE_S)
 
-    def _add_downtime(self, group: str, since_s: float, until_s: float) -> None:
-        """Record a suspension. If the group is still down, only move the start of its interruption back."""
+    def _add_downtime(self, group: str, since_s: float, until_s: float, next_s: float = math.inf) -> None:
+        """Record a suspension. If the group is still down, only move the start of its interruption back.
+
+        Interruptions that began at `next_s` or later are separate from the suspension.
+        """
         made, now = Interruption(since_s=since_s, cause="suspension"), self.open.get(group)
-        if now is None:
-            self.ended = [one for one in self.ended if one.group != group or one.interruption.since_s < since_s]
+        if now is None or now.since_s >= next_s:
+            self.ended = [
+                one for one in self.ended if one.group != group or not since_s <= one.interruption.since_s < next_s
+            ]
             self.ended.append(EndedInterruption(group, made, until_s))
         elif now.cause not in EXCLUDED_DOWNTIME_CAUSES and since_s < now.since_s:
             self.open[group] = made
@@ -166,6 +183,18 @@ class InterruptionRecorder:
             return set()
         known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended))
         return {group for group, one in known if one.cause == "node_failure"}
+
+    def known(self, incarnation: str) -> KnownInterruptions:
+        """Return the interruptions for the next daemon of this incarnation."""
+        starting = {group: replace(self.open[group], cause="on_request") for group in self._requested & {*self.open}}
+        return KnownInterruptions(incarnation=incarnation, open=self.open | starting, ended=tuple(self.ended))
+
+    def take_over(self, view: ClusterView, previous: KnownInterruptions) -> None:
+        """Add the interruptions that the previous daemon of this node knew. Call this after the first `update`."""
+        self.ended = [*previous.ended, *self.ended]
+        for group, earlier in previous.open.items():
+            if group in view.groups:
+                self.backdate(view, group, earlier)
 
     def backdate(self, view: ClusterView, group: str, earlier: Interruption) -> None:
         """Replace the start time and cause of a group's latest outage with those of `earlier`."""

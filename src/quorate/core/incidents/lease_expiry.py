@@ -84,8 +84,9 @@ class LeaseExpiryTracker:
 
     def _track_lapse(self, report: SentinelReport, *, knows_groups: bool) -> None:
         is_alone = report.is_alone
+        received = self._received_packets() if is_alone else None  # once: the report can be older than new packets
         if not is_alone or self._received_when_alone is None:
-            self._received_when_alone = self._received_packets() if is_alone else None
+            self._received_when_alone = received
         if has_lapsed(report) and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled, stalled_since = report.stalled_at >= report.lapsed_at, report.stalled_at - report.stalled_s
             is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)
@@ -96,7 +97,7 @@ class LeaseExpiryTracker:
                 boots=frozenset(one.boot_id for one in report.heard),
                 owned=self._owned_groups(report.incarnation) if knows_groups else None,
                 stalled_since=stalled_since if has_stalled and stalled_since < report.lapsed_at else 0.0,
-                was_reached=not is_alone or self._received_packets() != self._received_when_alone,
+                was_reached=not is_alone or received != self._received_when_alone,
             )
         last = self._last
         for lapse in filter(None, (*self._unreported, last)):  # the lease can be back before the heartbeats
@@ -150,15 +151,14 @@ class LeaseExpiryTracker:
     def _resumption(self, last: _Lapse, at_s: float) -> LeaseGapReport:
         was_silence = bool(last.last_heard_at and last.heard_again_at)
         deaf_since = last.last_heard_at if was_silence and not last.was_reached else last.stalled_since
-        owned, frozen = last.owned, last.frozen
+        owned, frozen = last.owned, () if last.is_new_incarnation else last.frozen
+        frozen = tuple(one for one in sorted(frozen) if self._should_run(one) and (owned is None or one in owned))
         if owned is None:
             lapsed_s, assignments = at_s - (last.resumed_at - last.since), self._view.assignments
             owned = tuple(
                 one for one in self._owned_groups(last.incarnation) if assignments[one].record.at_s < lapsed_s
             )
-        if last.is_new_incarnation:
-            frozen = ()
-        else:  # a user may have moved or stopped a group meanwhile
+        if not last.is_new_incarnation:  # a user may have moved or stopped a group meanwhile
             owned = tuple(group for group in self._owned_groups(last.incarnation) if group in owned)
         return LeaseGapReport(
             at_s=round(at_s, 3),
@@ -166,21 +166,22 @@ class LeaseExpiryTracker:
             suspended_ms=to_ms(last.resumed_at - last.since),
             since_heard_ms=to_ms(last.resumed_at - deaf_since) if deaf_since else 0,
             silent_ms=to_ms(last.heard_again_at - last.last_heard_at) if was_silence else 0,
-            frozen=tuple(group for group in owned if group in frozen),
+            frozen=frozen,
             killed=tuple(group for group in owned if group not in frozen),
             is_new_incarnation=last.is_new_incarnation,
         )
 
     def _owned_groups(self, incarnation: str) -> tuple[str, ...]:
-        view = self._view
         return tuple(
             group
-            for group, known in sorted(view.assignments.items())
+            for group, known in sorted(self._view.assignments.items())
             if (known.record.owner, known.record.incarnation) == (self._node, incarnation)
             and known.record.phase in {"run", "stop"}
-            and view.resources_of.get(group)
-            and should_group_be_online(view.intent(group))
+            and self._should_run(group)
         )
+
+    def _should_run(self, group: str) -> bool:
+        return bool(self._view.resources_of.get(group)) and should_group_be_online(self._view.intent(group))
 
 
 def _is_stored(lapse: _Lapse, stored: LeaseGapReport | None, boot_wall_s: float) -> bool:

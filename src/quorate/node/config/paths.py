@@ -92,6 +92,8 @@ class FilePaths:
         """The alerts that this node sends without the cluster database, and who received them."""
         self.local_alerts_on_disk: Final = self.state / "local-alerts.json"
         """A copy of `local_alerts` that survives a reboot."""
+        self.interruptions: Final = self.run / "interruptions.json"
+        """The current and recent interruptions of groups, for the next daemon."""
         self.boot_id: Final = self.run / "boot_id"
         """A file whose content is unique to this boot. A reboot removes it."""
         self.watchdog_marker: Final = self.state / "watchdog-armed"

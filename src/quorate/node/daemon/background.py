@@ -220,6 +220,7 @@ class BackgroundTasks:
             "retention": self.retention.run,
             "incidents": self.incidents.run,
             "availability": self.availability.run,
+            "saved interruptions": self.availability.keep_for_next_daemon,
             "power-off tests": PowerOffTestTask(context, FenceCaller(self._api.agents, self._api.secret_keys)).run,
             "drills": self.drills.run,
             "backups": self.backups.run,
