@@ -112,11 +112,11 @@ def written(cluster: Cluster, lapses: LeaseExpiryTracker, now: float) -> LeaseEx
     return status
 
 
-@pytest.mark.parametrize(("packets", "outage_s"), [((7, 7), 4.0), ((7, 90), 2.6)])
+@pytest.mark.parametrize(("packets", "outage_s"), [((7, 7), 4.0), ((7, 9), 4.0), ((7, 90), 2.6)])
 def test_node_reports_an_outages_length_and_advises_a_lease_for_its_killed_group(
     packets: tuple[int, int], outage_s: float
 ) -> None:
-    """If packets still arrive, the clients were served until the lease ended."""
+    """If packets still arrive, the clients were served until the lease ended. A few come from the switch itself."""
     cluster = with_groups()
     lapses = LeaseExpiryTracker(2, cluster.view, iter(packets).__next__)
     other = PeerObservation(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
@@ -264,7 +264,7 @@ def test_daemon_that_starts_after_the_outage_reports_it_unless_a_previous_daemon
 
 def test_packets_that_arrive_while_a_new_daemon_reads_about_the_outage_do_not_shorten_it() -> None:
     cluster = with_groups()
-    lapses = LeaseExpiryTracker(2, cluster.view, itertools.count().__next__)
+    lapses = LeaseExpiryTracker(2, cluster.view, itertools.count(step=100).__next__)
     lapses.handle_report(first_report_after_an_outage(14.0), WALL_S + 14.0)
     resumption = written(cluster, lapses, 14.0).resumption
     assert resumption is not None

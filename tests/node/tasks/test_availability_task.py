@@ -160,6 +160,56 @@ async def test_restart_that_is_over_before_its_report_counts_as_well(world: Node
     assert await causes(world) == {"resource_failure": (1, 0.25)}
 
 
+async def test_next_coordinator_does_not_count_a_short_interruption_that_it_saw_a_little_later(
+    world: NodeInMemory,
+) -> None:
+    first, second = Follower(world), Follower(world)
+    await first.write()
+    for state in ("failed", "online"):
+        await world.report_states("web", {"site": state})
+        for follower in (first, second):
+            world.now_s += 0.125
+            follower.see()
+    await first.write()
+    await second.write()
+    assert await causes(world) == {"resource_failure": (1, 0.25)}
+
+
+async def test_move_of_a_resource_that_was_restarted_earlier_is_no_resource_failure(world: NodeInMemory) -> None:
+    follower, group = Follower(world), world.group_id("web")
+    await follower.write()
+    stop = replace(world.view.assignments[group].record, phase="stop", to=2, cause="moved")
+    known = world.view.facts[1, group].record
+    stopping = replace(known, resources=dict.fromkeys(known.resources, ResourceStatus(state="stopping", restarts=1)))
+    await world.put((keys.ASSIGNMENT + group, stop), (keys.group_status_key(1, group), stopping))
+    follower.see()
+    world.now_s += 2
+    await world.assign("web", 2, 2, cause="moved")
+    await world.report_desired_states("web")
+    follower.see()
+    await follower.write()
+    assert await causes(world) == {"planned_move": (1, 2)}
+
+
+async def test_earlier_failover_does_not_delay_the_record_of_a_network_outage(world: NodeInMemory) -> None:
+    follower = Follower(world)
+    await follower.write()
+    world.now_s += 10
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    follower.see()
+    world.now_s += 2
+    await world.assign("web", 2, 2, cause="node_lost")
+    await world.report_desired_states("web")
+    follower.see()
+    world.now_s += 100
+    frozen = (world.group_id("web"),)
+    report = LeaseGapReport(at_s=world.now_s, ago_ms=0, suspended_ms=4000, silent_ms=5000, frozen=frozen)
+    await world.put((keys.node_status_key(2, "lapses"), LeaseExpiryStatus(resumption=report)))
+    follower.see()
+    await follower.write()
+    assert await causes(world) == {"node_failure": (1, 2), "suspension": (1, 4)}
+
+
 def start_daemon(world: NodeInMemory, root: Path, incarnation: str) -> Follower:
     follower = Follower(world, root=root)
     follower.context.report = replace(REPORT, incarnation=incarnation)

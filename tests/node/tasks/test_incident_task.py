@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import datetime as dt
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -20,6 +21,7 @@ from quorate.core.incidents.recorder import COORDINATOR_WRITE_WAIT_S
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
+from quorate.node.tasks.monitoring import incidents
 from quorate.node.tasks.monitoring.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
 from quorate.output.changes import change_entry
 from quorate.output.times import DisplayClock
@@ -123,6 +125,23 @@ async def test_other_node_stores_an_incident_that_a_restarted_coordinator_has_mi
         follower.now_s += COORDINATOR_WRITE_WAIT_S
         await follower.write()
     assert [(one.record.nodes, one.record.recorded_by) for one in world.view.incidents.values()] == [((1,), 2)]
+
+
+async def test_incident_is_stored_as_soon_as_it_has_ended(world: NodeInMemory, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Until then, it is only in the memory of the daemons."""
+    monkeypatch.setattr(incidents, "POLL_INTERVAL_S", 3600.0)
+    coordinator = Follower(world, leads=True)
+    async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
+        running = tasks.create_task(coordinator.task.run())
+        lost = MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")
+        await world.put((keys.member_key(1), lost))
+        coordinator.task.on_change([keys.member_key(1)])
+        await world.assign("web", 2, 2, cause="node_lost")
+        await world.report_desired_states("web")
+        coordinator.task.on_change(None)
+        while not world.view.incidents:  # noqa: ASYNC110 - the task writes by itself
+            await asyncio.sleep(0.01)
+        running.cancel()
 
 
 async def test_failovers_are_counted_by_the_node_that_records_their_incident(world: NodeInMemory) -> None:

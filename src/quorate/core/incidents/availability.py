@@ -105,9 +105,8 @@ def availability_updates(
 
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
     """Return True if the outage `one` is not yet counted in `record`. End times are compared with a tolerance."""
-    return one.until_s > record.until_s + (
-        OUTAGE_END_TOLERANCE_S if one.interruption.since_s < record.until_s - OUTAGE_END_TOLERANCE_S else 0.0
-    )
+    is_next = one.interruption.since_s == record.until_s  # it began when its cause changed
+    return one.until_s > record.until_s + (0.0 if is_next else OUTAGE_END_TOLERANCE_S)
 
 
 def record_quorum_loss(

@@ -157,13 +157,17 @@ class InterruptionRecorder:
         elif now.cause not in EXCLUDED_DOWNTIME_CAUSES and since_s < now.since_s:
             self.open[group] = made
 
-    def _attribute_to_network(self, wall_s: float) -> None:
-        """If several nodes have just reported a network outage, count the node failures during it as suspensions."""
-        outages = {
+    def _recent_network_outages(self, wall_s: float) -> dict[int, tuple[float, float]]:
+        """Return the start and the end of the network outage that each node has just reported."""
+        return {
             node: outage_period_s(one, at_s)
             for node, (one, at_s) in self._silences.items()
-            if wall_s - at_s < SAME_OUTAGE_WINDOW_S
+            if 0 <= wall_s - at_s < SAME_OUTAGE_WINDOW_S
         }
+
+    def _attribute_to_network(self, wall_s: float) -> None:
+        """If several nodes have just reported a network outage, count the node failures during it as suspensions."""
+        outages = self._recent_network_outages(wall_s)
 
         def corrected(group: str, one: Interruption, until_s: float) -> Interruption:
             outage = outages.get(self._failed_owners.get(group, 0))
@@ -179,14 +183,19 @@ class InterruptionRecorder:
 
     def undecided_groups(self, wall_s: float) -> set[str]:
         """Return the groups whose node failure may still turn out to be a network outage that several nodes report."""
-        if not any(0 <= wall_s - at_s < SAME_OUTAGE_WINDOW_S for _, at_s in self._silences.values()):
+        if not (outages := self._recent_network_outages(wall_s)):
             return set()
-        known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended))
+        began_s = min(since_s for since_s, _ in outages.values())
+        known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended if one.until_s >= began_s))
         return {group for group, one in known if one.cause == "node_failure"}
 
     def known(self, incarnation: str) -> KnownInterruptions:
         """Return the interruptions for the next daemon of this incarnation."""
-        starting = {group: replace(self.open[group], cause="on_request") for group in self._requested & {*self.open}}
+        starting = {
+            group: Interruption(since_s=one.since_s, cause="on_request")
+            for group, one in self.open.items()
+            if group in self._requested
+        }
         return KnownInterruptions(incarnation=incarnation, open=self.open | starting, ended=tuple(self.ended))
 
     def take_over(self, view: ClusterView, previous: KnownInterruptions) -> None:
@@ -329,7 +338,7 @@ def _cause_on_owner(view: ClusterView, group: str, wall_s: float) -> Interruptio
         return "maintenance"
     if not is_up:
         return "planned_move" if view.node_intent(now.owner).stopping else "node_failure"
-    if status is not None and any(_has_failed(status, spec) for spec in counting):
+    if status is not None and any(_has_failed(status, spec, may_restart=now.phase == "run") for spec in counting):
         return "resource_failure"
     return "planned_move" if now.cause in PLANNED_MOVE_CAUSES else "other"
 
@@ -372,13 +381,13 @@ def _works(status: GroupStatus, spec: ResourceSpec) -> bool:
     return known is not None and known.working_state == "online" and not known.flags.waits_for_network
 
 
-def _has_failed(status: GroupStatus, spec: ResourceSpec) -> bool:
+def _has_failed(status: GroupStatus, spec: ResourceSpec, *, may_restart: bool) -> bool:
     known = status.resources.get(spec.id)
     return known is not None and (
         known.state in FAILED_STATES
         or known.state == "unable_to_stop"
         or known.flags.waits_for_network
-        or (not _works(status, spec) and known.restarts > 0)
+        or (may_restart and not _works(status, spec) and known.restarts > 0)
     )
 
 

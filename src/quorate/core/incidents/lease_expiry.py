@@ -29,6 +29,8 @@ LEASE_REGAIN_REPORT_DELAY_S: Final = 0.5
 """Seconds between regaining the lease and reporting that. By then, the node has reported the groups to restart."""
 SAME_EXPIRY_S: Final = 0.1
 """Two daemons of a node calculate slightly different wall-clock times for one expiry. Every lease is longer."""
+STRAY_PACKETS: Final = 10
+"""So many packets within a lease are no sign of clients. A switch without uplinks still sends its own, such as STP."""
 RECENT_SUSPENSION_S: Final = 15.0
 """Seconds after the end of a suspension within which its incident and its downtime are normally stored."""
 
@@ -84,9 +86,9 @@ class LeaseExpiryTracker:
 
     def _track_lapse(self, report: SentinelReport, *, knows_groups: bool) -> None:
         is_alone = report.is_alone
-        received = self._received_packets() if is_alone else None  # once: the report can be older than new packets
+        received = self._received_packets() if is_alone else 0  # once: the report can be older than new packets
         if not is_alone or self._received_when_alone is None:
-            self._received_when_alone = received
+            self._received_when_alone = received if is_alone else None
         if has_lapsed(report) and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled, stalled_since = report.stalled_at >= report.lapsed_at, report.stalled_at - report.stalled_s
             is_silence = is_alone and not has_stalled and not serving_time_after_loss_s(self._view, self._node)
@@ -97,7 +99,7 @@ class LeaseExpiryTracker:
                 boots=frozenset(one.boot_id for one in report.heard),
                 owned=self._owned_groups(report.incarnation) if knows_groups else None,
                 stalled_since=stalled_since if has_stalled and stalled_since < report.lapsed_at else 0.0,
-                was_reached=not is_alone or received != self._received_when_alone,
+                was_reached=self._received_when_alone is None or received > self._received_when_alone + STRAY_PACKETS,
             )
         last = self._last
         for lapse in filter(None, (*self._unreported, last)):  # the lease can be back before the heartbeats

@@ -8,6 +8,7 @@ node writes it later. All nodes derive the same ID for an incident, so none is r
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable, Collection
 from typing import Final
 
@@ -37,14 +38,17 @@ class IncidentTask:
         self._store = context.store
         self._recorder = IncidentRecorder(context.node)
         self._moves = MoveRecorder()
-        self._has_work = asyncio.Event()
+        self._has_work, self._has_ended = asyncio.Event(), asyncio.Event()
 
     def on_change(self, changed: Collection[str] | None) -> None:
         """Update the tracked incidents and moves after a cache update.
 
         `changed` is None if any key may have changed.
         """
+        known = set(self._recorder.ended)
         self._update(changed)
+        if self._recorder.ended.keys() - known:  # until it is stored, a restart of the daemon can lose it
+            self._has_ended.set()
         if self._is_busy():
             self._has_work.set()
 
@@ -52,6 +56,7 @@ class IncidentTask:
         """Record finished incidents and moves in etcd. Poll once a second while any is still in progress."""
         while True:
             await self._has_work.wait()
+            self._has_ended.clear()
             try:
                 await self.write()
                 pause_s = POLL_INTERVAL_S
@@ -59,7 +64,9 @@ class IncidentTask:
                 log.retry("incident", detail=f"an incident or move is not recorded yet: {problem}")
                 pause_s = RETRY_INTERVAL_S
             if self._is_busy():
-                await asyncio.sleep(pause_s)
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(pause_s):
+                        await self._has_ended.wait()
                 self._update(())
             else:
                 self._has_work.clear()
