@@ -53,7 +53,7 @@ class EndedInterruption(Value, frozen=True):
 
 
 class KnownInterruptions(Value, frozen=True, kw_only=True):
-    """What a daemon hands over to the next daemon of the same incarnation, which could not learn it from etcd."""
+    """The interruptions that a daemon saves, so that they survive its restart."""
 
     incarnation: str
     open: dict[str, Interruption] = {}
@@ -190,7 +190,7 @@ class InterruptionRecorder:
         return {group for group, one in known if one.cause == "node_failure"}
 
     def known(self, incarnation: str) -> KnownInterruptions:
-        """Return the interruptions for the next daemon of this incarnation."""
+        """Return the current and recent interruptions, to be saved across a restart of the daemon."""
         starting = {
             group: Interruption(since_s=one.since_s, cause="on_request")
             for group, one in self.open.items()

@@ -173,9 +173,10 @@ def down(name: str) -> None:
     Example:
       quorate lab down
     """
+    directory = default_directory(name)
     with contextlib.suppress(LabError):  # QUORATE_LAB can select a lab of another name
         name = Lab.find(name).plan.name
-    current = destroy_lab(default_directory(name))
+    current = destroy_lab(directory)
     echo(f"lab {name} is deleted" if current else f"there was no lab {name}")
 
 

@@ -71,7 +71,7 @@ class AvailabilityTask:
                 self.recorder.take_over(self._view, self._saved)
 
     async def save(self) -> None:
-        """Save the outages for the next daemon, if they have changed. A failure is ignored."""
+        """Write the interruptions to their file if they have changed. Ignore a write error."""
         if (known := self.recorder.known(self._incarnation)) != self._saved:
             with contextlib.suppress(OSError):
                 await in_thread(write_file_atomically, self._context.file_paths.interruptions, encode(known))
