@@ -9,7 +9,15 @@ import pytest
 
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, replace
-from quorate.wire.backup_archive import MAX_BACKUP_ENTRIES, read_archive, serialize_entries, sha256_hex, write_archive
+from quorate.model.problems import Refused
+from quorate.wire.backup_archive import (
+    MAX_BACKUP_ENTRIES,
+    read_archive,
+    read_archive_or_refuse,
+    serialize_entries,
+    sha256_hex,
+    write_archive,
+)
 
 ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=bytes(range(256))))
 
@@ -87,11 +95,17 @@ def test_backup_archive_with_additional_members_or_too_many_keys_is_refused() ->
         read_archive(write_archive(many, lines), "x")
 
 
-def test_backup_archive_of_a_newer_format_or_with_a_wrong_key_count_is_refused() -> None:
+def test_backup_archive_of_a_newer_format_is_refused_and_not_called_damaged() -> None:
     lines = serialize_entries(ENTRIES)
     newer = write_archive(replace(manifest(lines), format=BACKUP_FORMAT_VERSION + 1), lines)
-    with pytest.raises(CorruptData, match="reads only formats up to"):
-        read_archive(newer, "x")
+    for data, code in ((newer, "backup_format_newer"), (newer[:100], "backup_damaged")):
+        with pytest.raises(Refused) as refused:
+            read_archive_or_refuse(data, "x")
+        assert [one.code for one in refused.value.problems] == [code]
+
+
+def test_backup_archive_with_a_wrong_key_count_is_refused() -> None:
+    lines = serialize_entries(ENTRIES)
     short = write_archive(replace(manifest(lines), entries=9), lines)
     with pytest.raises(CorruptData, match="2 keys, but the manifest lists 9"):
         read_archive(short, "x")

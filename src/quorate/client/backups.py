@@ -6,19 +6,16 @@ from pathlib import Path
 
 from quorate.adapters.backup_files import read_backup
 from quorate.model.backup.archive import Backup, ScryptParameters
-from quorate.model.base import CorruptData, replace
+from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.ports.secret_keys import DecryptionError
 
 
 def read_valid_backup(path: Path) -> Backup:
     """Return the backup in a file. Raise Refused if the file is corrupt or unreadable."""
-    from quorate.wire.backup_archive import read_archive
+    from quorate.wire.backup_archive import read_archive_or_refuse
 
-    try:
-        return read_archive(read_backup(path), str(path))
-    except CorruptData as damaged:
-        raise Refused([error("backup_damaged", where=str(path), problem=damaged)]) from damaged
+    return read_archive_or_refuse(read_backup(path), str(path))
 
 
 def without_unused_entries(backup: Backup) -> bytes:

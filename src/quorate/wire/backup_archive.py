@@ -16,12 +16,21 @@ from typing import Final
 
 from quorate.model.backup.archive import BACKUP_FORMAT_VERSION, Backup, BackupEntry, BackupManifest
 from quorate.model.base import CorruptData, Value, decode, encode
+from quorate.model.problems import Refused, error
 
 MANIFEST_FILE: Final = "manifest.json"
 ENTRIES_FILE: Final = "entries.jsonl"
 END_MARKER_FILE: Final = "COMPLETE"
 MAX_BACKUP_ENTRIES: Final = 1_000_000
 """Maximum number of keys in a backup. A cluster with 10,000 groups has a few hundred thousand."""
+
+
+class _NewerFormat(CorruptData):
+    """Raised for an archive that a newer release wrote, and that this release cannot read."""
+
+    def __init__(self, where: str, form: int) -> None:
+        super().__init__(where, f"it has format {form}, which is newer than {BACKUP_FORMAT_VERSION}")
+        self.form = form
 
 
 class _FormatHeader(Value, frozen=True, kw_only=True):
@@ -67,9 +76,7 @@ def read_archive(data: bytes, where: str) -> Backup:
         raise CorruptData(where, f"{MANIFEST_FILE} does not match the end mark")
     form = decode(described, _FormatHeader, f"{where}: {MANIFEST_FILE}").format
     if form > BACKUP_FORMAT_VERSION:
-        raise CorruptData(
-            where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT_VERSION}"
-        )
+        raise _NewerFormat(where, form)
     manifest = decode(described, BackupManifest, f"{where}: {MANIFEST_FILE}")
     if (len(lines), sha256_hex(lines)) != (manifest.size_bytes, manifest.sha256):
         raise CorruptData(where, f"{ENTRIES_FILE} does not match the checksum in the manifest")
@@ -80,6 +87,17 @@ def read_archive(data: bytes, where: str) -> Backup:
         raise CorruptData(where, f"it has {found} keys, but this release reads at most {MAX_BACKUP_ENTRIES}")
     entries = tuple(decode(line, BackupEntry, f"{where}: {ENTRIES_FILE}") for line in io.BytesIO(lines))
     return Backup(manifest=manifest, entries=entries)
+
+
+def read_archive_or_refuse(data: bytes, where: str) -> Backup:
+    """Parse and verify a backup archive that a user gave. Raise Refused if it is damaged, or has a newer format."""
+    try:
+        return read_archive(data, where)
+    except _NewerFormat as newer:
+        problem = error("backup_format_newer", where=where, format=newer.form, current=BACKUP_FORMAT_VERSION)
+        raise Refused([problem]) from newer
+    except CorruptData as damaged:
+        raise Refused([error("backup_damaged", where=where, problem=damaged)]) from damaged
 
 
 def _files(data: bytes, where: str) -> dict[str, bytes]:

@@ -48,7 +48,7 @@ from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
-from quorate.model.base import CorruptData, Value, encode, replace
+from quorate.model.base import Value, encode, replace
 from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Put, unchanged_guard
@@ -56,7 +56,7 @@ from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpe
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreUnavailable
 from quorate.runtime.threads import in_thread
-from quorate.wire.backup_archive import read_archive
+from quorate.wire.backup_archive import read_archive_or_refuse
 
 GROUP_STOP_TIMEOUT_S: Final = 60.0
 MAX_RESTORE_BATCHES: Final = 1000
@@ -149,10 +149,7 @@ async def restore(
 
 
 def _read(data: bytes) -> tuple[Backup, BackupContents, list[Problem]]:
-    try:
-        backup = read_archive(data, "archive")
-    except CorruptData as damaged:
-        raise Refused([error("backup_damaged", where="archive", problem=damaged)]) from damaged
+    backup = read_archive_or_refuse(data, "archive")
     problems: list[Problem] = []
     wanted = read_contents(backup, problems)
     if any(one.code == "backup_too_large" for one in problems):

@@ -29,6 +29,11 @@ PROBLEMS: Final[Messages] = {
         cause="The user who runs the command has no write access to the directory.",
         remedy="choose a directory that you can write to",
     ),
+    "backup_format_newer": Message(
+        "the backup has format {format}, but this release reads only formats up to {current}",
+        cause="The backup comes from a newer release.",
+        remedy="upgrade Quorate, or use an older backup; nothing was changed",
+    ),
     "backup_newer": Message(
         "the backup has functional level {level}, but only level {current} is available here",
         cause="The backup comes from a newer release and can contain settings that this cluster does not know.",
