@@ -21,7 +21,15 @@ from quorate.lab import backends, cgroup
 from quorate.lab.cleanup_ledger import CleanupLedger, ProcessIdentity
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.loopback import LoopbackBackend
-from quorate.lab.plan import LAB_DIRECTORY_ENV_VAR, LOOPBACK_PREFIX_ENV_VAR, LabError, Machine
+from quorate.lab.plan import (
+    LAB_DIRECTORY_ENV_VAR,
+    LEDGER_FILE,
+    LOOPBACK_PREFIX_ENV_VAR,
+    LabError,
+    LabPlan,
+    Machine,
+    default_directory,
+)
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.overriding import override
 
@@ -122,6 +130,23 @@ def test_lab_can_be_created_used_and_removed_on_the_command_line(directory: Path
     assert left_behind(directory) == []
     assert "there is no lab" in quorate("status").stderr
     assert "there was no lab" in quorate("down").stdout
+
+
+def test_renamed_copy_of_a_lab_is_deleted_and_not_the_original(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(LAB_DIRECTORY_ENV_VAR, raising=False)
+    original, copy = (default_directory(f"{name}-{os.getpid()}") for name in ("first", "copy"))
+    original.parent.mkdir(mode=0o755, exist_ok=True)
+    try:
+        for one in (original, copy):
+            one.mkdir(mode=0o755)
+            (one / LEDGER_FILE).touch()
+            LabPlan(original.name, nodes=1, profile="default", word="", namespaces=False).write(one)
+        done = quorate("down", "--name", copy.name)
+        assert done.returncode == 0, done.stderr
+        assert (original.exists(), copy.exists()) == (True, False)
+    finally:
+        destroy_lab(original)
+        destroy_lab(copy)
 
 
 def test_directory_that_is_not_a_lab_is_not_deleted(directory: Path) -> None:

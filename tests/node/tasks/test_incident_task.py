@@ -128,7 +128,7 @@ async def test_other_node_stores_an_incident_that_a_restarted_coordinator_has_mi
 
 
 async def test_incident_is_stored_as_soon_as_it_has_ended(world: NodeInMemory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Until then, it is only in the memory of the daemons."""
+    """An incident that is not stored yet is lost if the daemons restart."""
     monkeypatch.setattr(incidents, "POLL_INTERVAL_S", 3600.0)
     coordinator = Follower(world, leads=True)
     async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
