@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 from servers.rest_server import TIMEOUT_S, Rest, read_events, rest_server
 
 from quorate.api.listeners import identity
@@ -84,8 +85,7 @@ async def test_memory_of_closed_connections_is_freed_without_the_garbage_collect
     """TLS leaves objects that refer to each other. They once filled the memory of a daemon."""
     tls = patch_socket_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE))
     proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_directory(rest.pki)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = rest.port if listener == "API" else free.getsockname()[1]
+    port = rest.port if listener == "API" else free_port()
     if listener == "console":
         await proxy.listen(("127.0.0.1", port), paths.certificate, paths.key)
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime as dt
-import socket
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -18,6 +17,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
+from free_ports import free_port
 from in_memory.node_in_memory import NodeInMemory, faces_world, issue_client_certificate
 from starlette.routing import Route
 
@@ -260,9 +260,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
 
 async def test_new_site_certificate_is_shown_immediately_also_with_another_kind_of_key(network: Network) -> None:
     shown = list[str]()
-    with socket.socket() as free:
-        free.bind((LATER, 0))
-        endpoint = free.getsockname()
+    endpoint = LATER, free_port()
     for key in (ec.generate_private_key(ec.SECP256R1()), rsa.generate_private_key(65537, 2048)):
         name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"site {len(shown)}")])
         began = dt.datetime.now(dt.UTC)

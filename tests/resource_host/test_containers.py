@@ -6,13 +6,13 @@ import contextlib
 import json
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
@@ -239,8 +239,7 @@ def registry(directory: Path, address: str) -> Iterator[None]:
 def test_node_pulls_a_missing_image_after_a_login_and_then_starts_without_the_registry(
     host: HostUnderTest, archive: Path, directory: Path
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = f"127.0.0.1:{free_port()}"
     service, image = host.connect(), f"{address}/box:1"
     with registry(directory, address):
         service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 1))

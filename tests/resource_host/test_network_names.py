@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import base64
 import contextlib
-import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from real_nodes.under_watch import until
 
@@ -135,16 +135,6 @@ ns A 127.0.0.1
 www A 192.0.2.99
 alias CNAME ns
 """
-
-
-def free_port() -> int:
-    """Return a port that is free for UDP and TCP."""
-    while True:
-        with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
-            tcp.bind(("127.0.0.1", 0))
-            with contextlib.suppress(OSError):
-                udp.bind(tcp.getsockname())
-                return int(tcp.getsockname()[1])
 
 
 @contextlib.contextmanager

@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, bring_online
 from real_nodes.under_watch import until
@@ -196,12 +197,6 @@ def parent(pid: int) -> int:
     with contextlib.suppress(OSError):
         return int(stat_fields(pid)[1])
     return 0
-
-
-def free_port() -> int:
-    with socket.socket() as found:
-        found.bind(("127.0.0.1", 0))
-        return int(found.getsockname()[1])
 
 
 def answers(port: int, request: bytes) -> bytes:

@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 import pytest
+from free_ports import free_port
 
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import ip_address, probe_server
@@ -20,8 +21,7 @@ from quorate.sdk.testing import run_calls
 
 
 async def test_probes_get_responses_although_many_clients_are_silent() -> None:
-    with probe_server.listen(0) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     resource = ProbePort(MemoryContext({"port": port}, World()))
     assert [one.passed for one in await resource.check_node()] == [True]
     words = (sys.executable, "-I", "-S", probe_server.__file__, str(port))

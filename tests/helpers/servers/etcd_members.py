@@ -1,24 +1,21 @@
 """Real etcd members for tests and benchmarks. They run on loopback, and end with the test.
 
-Their ports are below the range that the kernel uses for outgoing connections. Ports in that range were sometimes taken
-a moment after they had been free. A member dies with the thread that started it (parent-death signal), so that a killed
-test run leaves nothing behind.
+A member dies with the thread that started it (parent-death signal), so that a killed test run leaves nothing behind.
 """
 
 from __future__ import annotations
 
 import ctypes
 import os
-import random
 import signal
-import socket
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import httpx2
+from free_ports import free_port
 from servers.etcd_pki import client_context
 
 from quorate.adapters.etcd.member_config import MemberSettings, MemberTls, etcd_argv, find_binary
@@ -26,7 +23,6 @@ from quorate.model.base import replace
 from quorate.node.etcd.release_check import read_binary_version
 
 READY_S = 120.0
-QUIET_PORTS = (15_000, 32_000)
 PR_SET_PDEATHSIG = 1
 
 
@@ -50,12 +46,8 @@ class EtcdMembers:
         self._tls = tls
         self._context = client_context(tls) if tls is not None else None
         self._running: dict[str, subprocess.Popen[bytes]] = {}
-        peers = tuple((name, f"127.0.0.1:{port}") for name, port in zip(names, _free_ports(len(names)), strict=True))
-        clients = _free_ports(len(names))
-        self.settings = {
-            name: self._settings(name, address, client, peers)
-            for (name, address), client in zip(peers, clients, strict=True)
-        }
+        peers = tuple((name, f"127.0.0.1:{free_port()}") for name in names)
+        self.settings = {name: self._settings(name, address, free_port(), peers) for name, address in peers}
 
     @property
     def names(self) -> list[str]:
@@ -122,7 +114,7 @@ class EtcdMembers:
 
     def join(self, name: str) -> MemberSettings:
         """Prepare another member for the existing cluster. Announce its peer address, then start it."""
-        peer, client = _free_ports(2)
+        peer, client = free_port(), free_port()
         known = next(iter(self.settings.values())).initial_cluster
         settings = self._settings(name, f"127.0.0.1:{peer}", client, (*known, (name, f"127.0.0.1:{peer}")))
         self.settings[name] = replace(settings, state="existing")
@@ -174,18 +166,6 @@ def running_members(
         members.start()
         members.wait_ready()
         yield members
-
-
-def _free_ports(count: int) -> list[int]:
-    """Return free ports that the kernel gives to no outgoing connection before the member uses them."""
-    found: list[int] = []
-    while len(found) < count:
-        port = random.randrange(*QUIET_PORTS)
-        with socket.socket() as probe, suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            if port not in found:
-                found.append(port)
-    return found
 
 
 def _die_with_parent() -> None:

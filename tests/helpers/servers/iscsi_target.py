@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import ctypes
 import ctypes.util
-import socket
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
+
+from free_ports import free_port
 
 from quorate.adapters.scsi.commands import ScsiResponse, ScsiStatus, ScsiTransport
 from quorate.adapters.scsi.reservations import KeyPattern
@@ -198,22 +199,16 @@ class Target:
             session.close()
 
 
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 @contextmanager
 def running_target(directory: Path) -> Iterator[Target]:
     """Run a target with one disk until the end of the block.
 
     This needs root, and tgt and libiscsi.
     """
-    disk, port = directory / "disk", _free_port()
+    disk, port = directory / "disk", free_port()
     with disk.open("wb") as file:
         file.truncate(DISK_BYTES)
-    control = str(port % 30000)  # the number of its control socket, which no other process on this machine uses
+    control = str(port)  # the number of its control socket, which no other process on this machine uses
     with (directory / "tgtd.log").open("wb") as log:
         daemon = subprocess.Popen(
             [

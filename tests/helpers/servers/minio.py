@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import socket
 import subprocess
 import sys
 from collections.abc import AsyncIterator
@@ -12,6 +11,7 @@ from pathlib import Path
 from typing import Final
 
 import httpx2
+from free_ports import free_port
 from servers.etcd_pki import certificates, client_context
 from servers.postgresql_programs import INSTALLER
 
@@ -26,8 +26,7 @@ async def minio(directory: Path) -> AsyncIterator[list[str]]:
     tls = certificates(directory)
     (directory / "public.crt").symlink_to(tls.certificate)
     (directory / "private.key").symlink_to(tls.key)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     variables = {"ROOT_USER": "quorate", "ROOT_PASSWORD": SECRET, "BROWSER": "off", "UPDATE": "off"}
     server = await asyncio.create_subprocess_exec(
         *(f"{programs.strip()}/minio", "server", "--quiet", f"--address=127.0.0.1:{port}", f"--certs-dir={directory}"),

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 
 from quorate.lab.outages import Probe, read_probes
 from quorate.lab.probes.protocols import parse_http_response, parse_query_response
@@ -96,8 +97,7 @@ def test_prober_keeps_its_rate_when_a_server_does_not_respond(tmp_path: Path) ->
 
 
 def test_refused_connection_is_recorded_with_the_name_of_its_error(tmp_path: Path) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = taken.getsockname()[1]
+    port = free_port()
     record = tmp_path / "record"
     with probing(f"127.0.0.1:{port}", record):
         wait_for_lines(record, 5)

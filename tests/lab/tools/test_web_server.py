@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import pytest
+from free_ports import free_port
 from real_nodes.under_watch import until
 
 from quorate.lab.scenario import WEB_SERVER_ARGV
@@ -20,8 +21,7 @@ def is_listening(address: tuple[str, int]) -> bool:
 @pytest.mark.slow
 def test_client_that_vanishes_before_its_request_does_not_block_the_others() -> None:
     """A network outage loses the request and the reset of a client that has just connected."""
-    with socket.create_server(("127.0.0.1", 0)) as unused:
-        address = unused.getsockname()
+    address = "127.0.0.1", free_port()
     with subprocess.Popen((*WEB_SERVER_ARGV, *map(str, address), "node1")) as server, contextlib.ExitStack() as stack:
         stack.callback(server.kill)
         until("the server listens", lambda: is_listening(address))

@@ -8,6 +8,7 @@ import socket
 from collections.abc import Iterator
 
 import pytest
+from free_ports import free_port
 from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
@@ -48,9 +49,7 @@ def selector() -> Iterator[selectors.BaseSelector]:
 
 @pytest.fixture
 def port() -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.bind(("127.88.40.1", 0))
-        return int(probe.getsockname()[1])
+    return free_port()
 
 
 def test_a_heartbeat_arrives_on_the_network_it_was_sent_over(selector: selectors.BaseSelector, port: int) -> None:

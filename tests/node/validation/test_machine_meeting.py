@@ -7,6 +7,7 @@ import socket
 import ssl
 
 import pytest
+from free_ports import free_port
 
 from quorate.model.base import encode, replace
 from quorate.model.problems import Refused
@@ -14,11 +15,6 @@ from quorate.node.validation import rendezvous
 from quorate.node.validation.protocol import ListeningMessage
 from quorate.node.validation.rendezvous import connect_to_initiator, wait_for_machines
 from quorate.wire.join_token import decode_token
-
-
-def free_port() -> int:
-    with socket.create_server(("", 0)) as sock:
-        return int(sock.getsockname()[1])
 
 
 def test_only_a_machine_with_the_right_token_takes_part_and_sends_its_facts() -> None:

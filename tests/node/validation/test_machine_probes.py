@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import socket
 
 import pytest
+from free_ports import free_port
 
 from quorate.model.base import replace
 from quorate.node.validation.probes import LARGE_PACKET_COUNT, SMALL_PACKET_COUNT, ProbeListener, send_probes
@@ -15,17 +15,9 @@ from quorate.schema.probes import ProbePlan, ProbeTarget
 HERE, THERE = "127.77.0.1", "127.77.0.2"
 
 
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.create_server((THERE, 0)) for _ in range(count)]
-    ports = [sock.getsockname()[1] for sock in sockets]
-    for sock in sockets:
-        sock.close()
-    return ports
-
-
 @pytest.mark.slow
 def test_packets_are_counted_in_each_direction_and_closed_ports_are_found() -> None:
-    udp_port, tcp_port, closed_port = free_ports(3)
+    udp_port, tcp_port, closed_port = free_port(), free_port(), free_port()
     targets = tuple(
         ProbeTarget(host_name=name, addresses={"n": address}, udp_port=udp_port, tcp_ports=(tcp_port, closed_port))
         for name, address in (("a", HERE), ("b", THERE))

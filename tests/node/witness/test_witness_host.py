@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from free_ports import free_port
 from in_memory.node_in_memory import faces_world, make_pki
 
 from quorate.adapters import pki
@@ -63,8 +64,7 @@ def joined(root: Path) -> WitnessDirectory:
         key_names.NODE_KEY_FILE: key,
     }
     pki.write_pem_files(directory.pki, files)
-    with socket.create_server((HERE, 0)) as free:
-        port = free.getsockname()[1]
+    port = free_port()
     directory.write_record(
         WitnessHostState(
             cluster_id="c", cluster_name="alpha", profile="fast", name="third", address=HERE, peer_port=port, nodes=()
