@@ -43,6 +43,12 @@ def states(cluster: Cluster, node: str) -> dict[str, str]:
     return {one["name"]: one["state"] for one in listed(cluster, node, "groups", "group", "list")}
 
 
+def restore_with_next_daemon(cluster: Cluster, since_s: float) -> None:
+    """`restore` alone can return before a new daemon runs, because the node keeps its lease and its group meanwhile."""
+    cluster.restore()
+    until("the daemon reports the group", lambda: PREFERRED_NODE in cluster.owners_since(since_s))
+
+
 @pytest.mark.shows("promise 3")
 def test_outage_of_all_networks_restarts_only_the_group_that_forbids_a_suspension(cluster: Cluster) -> None:
     with (
@@ -103,10 +109,10 @@ def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cl
         kept = server(cluster)
         cluster.lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
-        cluster.lab.kill(PREFERRED_NODE, [role])
+        killed_s = cluster.lab.kill(PREFERRED_NODE, [role])
         if role != "daemon":
             cluster.until_ended(PREFERRED_NODE)
-        cluster.restore()
+        restore_with_next_daemon(cluster, killed_s)
         assert (server(cluster) == kept) == (role == "daemon")
 
 
@@ -129,13 +135,12 @@ def test_incident_names_cause_and_group_although_the_daemon_has_restarted(
         until_suspended(cluster, PREFERRED_NODE)
         suspended_at = dt.datetime.now(dt.UTC)
         if next_daemon_starts == "after the outage":
-            lab.freeze(PREFERRED_NODE, "daemon")
-            lab.heal()
-            until("the group resumes", lambda: can_run(kept))
-        lab.kill(PREFERRED_NODE, ["daemon"])
-        if next_daemon_starts == "during the outage":
+            ended_s = lab.freeze(PREFERRED_NODE, "daemon")  # the sentinel kills it at the hang limit
+        else:
+            ended_s = lab.kill(PREFERRED_NODE, ["daemon"])
             until("the next daemon runs", lambda: "store_unread_and_no_lease" in quorate(lab, 2, "status").stderr)
-        cluster.restore()
+        restore_with_next_daemon(cluster, ended_s)
+        assert server(cluster) == kept
         until("the incident is recorded", lambda: bool(covering(suspended_at)))
         ((incident, summary),) = covering(suspended_at)
         assert summary.startswith("all networks were down")
