@@ -237,7 +237,8 @@ def test_type_keeps_its_process_during_a_network_outage(name: str, program: byte
         scenario.cli(1, "group", "create", "g", "--preferred", "node1")
         scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
         scenario.cli(1, "group", "start", "g", "--wait")
-        kept = group_processes(lab, lab.machine(1), lambda line: program in line[:40] and b"podman" not in line)
+        # Only the start of the line counts: the short-lived shell of a health check names the program, too.
+        kept = group_processes(lab, lab.machine(1), lambda line: line.startswith(program))
         with frozen_by_a_silence(lab, kept, 8.0):
             pass
         until("the incident is recorded", lambda: "none was restarted" in str(shown(lab, "incident", "show")))
