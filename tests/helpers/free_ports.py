@@ -17,7 +17,7 @@ FIRST_PORTS = range(15_000, 30_000, BLOCK_SIZE)
 
 
 def _reserve_block() -> Iterator[int]:
-    """Reserve a block until the process ends, and return its ports in an endless cycle.
+    """Reserve a block of ports until the process exits. Return an iterator that cycles through the block.
 
     The lock is an abstract socket. Like a port, it belongs to the network namespace, and it leaves no file behind.
     """
@@ -33,7 +33,7 @@ _PORTS = _reserve_block()  # at import, or `leaks` would report the lock as a de
 
 
 def free_port() -> int:
-    """Return a port that is free for TCP and UDP on all IPv4 addresses, and that no other test gets."""
+    """Return a port that is free for TCP and UDP on all IPv4 addresses, and that no other test process gets."""
     for port in itertools.islice(_PORTS, BLOCK_SIZE):
         with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp, suppress(OSError):
             tcp.bind(("", port))

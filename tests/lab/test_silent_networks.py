@@ -44,7 +44,7 @@ def states(cluster: Cluster, node: str) -> dict[str, str]:
 
 
 def restore_with_next_daemon(cluster: Cluster, since_s: float) -> None:
-    """`restore` alone can return before a new daemon runs, because the node keeps its lease and its group meanwhile."""
+    """Remove all faults, and wait for the restarted daemon. `restore` does not, because the lease stays valid."""
     cluster.restore()
     until("the daemon reports the group", lambda: PREFERRED_NODE in cluster.owners_since(since_s))
 
@@ -237,7 +237,7 @@ def test_type_keeps_its_process_during_a_network_outage(name: str, program: byte
         scenario.cli(1, "group", "create", "g", "--preferred", "node1")
         scenario.cli(1, "resource", "create", "r", "--group", "g", "--type", name, *options)
         scenario.cli(1, "group", "start", "g", "--wait")
-        # Only the start of the line counts: the short-lived shell of a health check names the program, too.
+        # Match only the start of the command line: the shell script of a health check also contains the program's name.
         kept = group_processes(lab, lab.machine(1), lambda line: line.startswith(program))
         with frozen_by_a_silence(lab, kept, 8.0):
             pass

@@ -19,7 +19,7 @@ TESTS = Path(__file__).parents[1]
 
 
 def released_ports(source: str) -> list[int]:
-    """Return the lines of the blocks that end by keeping the address of a socket which they then close."""
+    """Return the line numbers of `with` statements that read a socket's address and then close the socket."""
     if "getsockname" not in source:
         return []
     return [
