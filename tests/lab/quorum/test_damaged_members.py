@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import datetime as dt
 import os
 import shutil
@@ -12,15 +13,17 @@ import time_machine
 from promises import check_nothing_lost
 from real_nodes.forcing import TIMEOUT_S, force_as_told, start, until_status_says, until_voting
 from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
-from real_nodes.own_member import file_paths
+from real_nodes.own_member import file_paths, member_of
 from real_nodes.under_watch import Cluster, until
 
 from quorate.adapters.etcd.data_file import data_file_path, read_applied_index
+from quorate.adapters.etcd.member_config import SNAPSHOT_COUNT
 from quorate.adapters.etcd.wal import read_wal_end
 from quorate.adapters.pki import NODE_CERT_VALIDITY_DAYS
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
+from quorate.model.records import Put
 from quorate.node.etcd.member import archived_etcd_data_dirs
 from quorate.node.etcd.rollback_guard import MemberBlockReason, load_log_positions, member_block_marker_path
 from quorate.node.keys.local_certificate import renew_certificate
@@ -83,15 +86,28 @@ def test_resync_that_is_interrupted_by_a_power_loss_of_both_nodes_begins_again()
         check_all_have(lab, "kept", 1, 2)
 
 
-def test_node_returns_although_its_certificate_has_expired_while_it_was_off() -> None:
+async def outrun_the_log(lab: Lab) -> None:
+    """Write more entries than etcd keeps for a member that is behind: 5,000 before its newest snapshot."""
+    async with member_of(lab, 1) as store:
+        for _ in range(5_000 + 2 * SNAPSHOT_COUNT):
+            await store.commit([], [Put("app/filler", b"x")], timeout_s=TIMEOUT_S)
+
+
+def test_node_returns_after_a_year_with_an_expired_certificate_old_keys_and_an_old_log() -> None:
     with on_loopback("d-expired", 3) as lab:
         Scenario(lab, lambda _: None).bring_up()
         lab.power_off(3)
         quorate_output(lab, 1, "group", "create", "kept")
+        for _ in range(2):
+            quorate_output(lab, 1, "cluster", "replace-keys", "--wait")
+        asyncio.run(outrun_the_log(lab))
         with time_machine.travel(dt.datetime.now(dt.UTC) - dt.timedelta(days=NODE_CERT_VALIDITY_DAYS + 100)):
             assert renew_certificate(file_paths(lab, 3), always=True)
         start(lab, 3)
         check_all_have(lab, "kept", 1, 2, 3)
+        lab.power_off(1)
+        change = ("group", "set", "kept", "description=x")
+        until("node2 and node3 are a majority", lambda: bool(shown(lab, *change, on=3)), TIMEOUT_S)
 
 
 @pytest.mark.parametrize("nodes", [(1,), (1, 2)], ids=["only-voter", "pair"])
