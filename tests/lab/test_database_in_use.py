@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 from promises import check_nothing_lost
-from real_nodes.made_labs import namespaced, run_long, sync_disk
+from real_nodes.made_labs import namespaced, run_long, sync_disk, with_systemd
 from real_nodes.postgresql_backups import backup_after_gaps
 from servers.postgresql_programs import programs_of
 
@@ -47,10 +47,11 @@ STATEMENTS = (
 LONG_READ = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_sleep(10) FROM report WHERE pg_is_in_recovery(); END"
 
 
-def shell(scenario: Scenario, machine: str, script: str) -> None:
+def shell(scenario: Scenario, machine: str, script: str) -> str:
     lab = scenario.lab
     end = backends.run(lab.backend, lab.machine(machine), ("sh", "-ec", script), timeout_s=60, capture=True)
     assert end.returncode == 0, end.stderr
+    return end.stdout
 
 
 def use(scenario: Scenario) -> None:
@@ -68,12 +69,20 @@ def use(scenario: Scenario) -> None:
 
 
 @pytest.fixture
-def scenario(version: str) -> Iterator[Scenario]:
-    with namespaced(f"d-use{version}", 3) as made:
-        yield made
+def scenario(version: str, init: str) -> Iterator[Scenario]:
+    if init == "systemd":
+        with with_systemd("d-use-systemd", 3) as lab:
+            (made := Scenario(lab, lambda _: None)).bring_up()
+            yield made
+    else:
+        with namespaced(f"d-use{version}", 3) as made:
+            yield made
 
 
-@pytest.mark.parametrize("version", ["15", "18"])
+@pytest.mark.parametrize(
+    ("version", "init"),
+    [("15", "none"), ("18", "none"), pytest.param("15", "systemd", marks=pytest.mark.needs("systemd"))],
+)
 def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: Scenario, version: str) -> None:
     seed = random.randrange(10**6)
     print(f"seed {seed}")
@@ -104,7 +113,7 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
 
     trial.wait_for_replicas()
     run_long(lab, "postgresql", "backup", "db")  # it waits until the primary has filled all gaps
-    logs = (file.read_text(errors="replace") for file in lab.directory.glob("node*/log/service.log*"))
+    logs = (shell(scenario, machine.name, "cat /var/log/quorate/service.log*") for machine in lab.plan.node_machines)
     print(run_long(lab, "postgresql", "restore", "db", "--backup", backup_after_gaps(backup, logs), "--yes"))
     check_nothing_lost(clients.lost_writes())
     trial.wait_for_replicas()
