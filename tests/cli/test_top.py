@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -13,10 +12,9 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 from in_memory.database_group import DatabaseGroup
 from own_user import OWN_USER
-from textual.pilot import Pilot
+from top_screen import Person, person_at
 
 from quorate.api.listeners.server import ApiServer
-from quorate.cli.top.app import TopApp
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.checks import CheckReport, CheckSpec
@@ -26,7 +24,6 @@ from quorate.schema.support import LogLine, ResourceLog, ResourceLogRequest
 
 pytestmark = pytest.mark.slow
 
-TIMEOUT_S = 60.0
 RIGHT_BUTTON = 3
 HOSTILE = "\x1b]0;owned\x07[bold]full"
 
@@ -50,47 +47,6 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
         status = GroupStatus(group=db, incarnation="2.a", number=1, resources={program: failed})
         made.do(made.world.put((keys.group_status_key(2, db), status)))
         yield made
-
-
-class Person:
-    """Somebody who looks at the screen, and presses keys."""
-
-    def __init__(self, app: TopApp, pilot: Pilot[None]) -> None:
-        self.app, self.pilot = app, pilot
-
-    @property
-    def lines(self) -> list[str]:
-        """Return the lines of the screen."""
-        return [strip.text for strip in self.app.screen._compositor.render_strips()]
-
-    async def sees(self, *texts: str) -> None:
-        """Wait until all texts are on the screen."""
-        try:
-            async with asyncio.timeout(TIMEOUT_S):
-                while not all(text in "\n".join(self.lines) for text in texts):
-                    await self.pilot.pause(0.02)
-        except TimeoutError:
-            pytest.fail("\n".join([f"not on the screen: {texts}", *self.lines]))
-
-    async def select(self, name: str) -> None:
-        """Press the arrow key until an object is selected."""
-        for _ in self.lines:
-            if any(line.startswith(f"▸ {name} ") for line in self.lines):
-                return
-            await self.pilot.press("down")
-        pytest.fail(f"{name} cannot be selected")
-
-    async def click(self, text: str, button: int = 1, times: int = 1) -> None:
-        """Click on a text."""
-        y, x = next((y, line.index(text)) for y, line in enumerate(self.lines) if text in line)
-        assert await self.pilot.click(offset=(x, y), button=button, times=times)
-
-
-@asynccontextmanager
-async def person_at(socket: Path, columns: int = 80, lines: int = 24) -> AsyncIterator[Person]:
-    app = TopApp(f"unix:{socket}")
-    async with app.run_test(size=(columns, lines), notifications=True) as pilot:
-        yield Person(app, pilot)
 
 
 @asynccontextmanager

@@ -1,7 +1,8 @@
-"""The daily work on a real PostgreSQL, in a real browser: replicas, backups, and a restore to a point in time."""
+"""The daily work on a real PostgreSQL, in a real browser: replicas, backups, a restore, and a suspension."""
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterator
 
 import pytest
@@ -55,6 +56,33 @@ def act(page: Page, link: str, typed_name: str = "") -> None:
         page.get_by_role("dialog").locator("[name=typed_name]").fill(typed_name)
     page.get_by_role("dialog").locator("button[value=it]").click()
     expect(page.get_by_role("dialog")).to_have_count(0)
+
+
+@contextlib.contextmanager
+def network_outage(lab: Lab) -> Iterator[None]:
+    """Cut the networks of the cluster, but not those of the clients. The primary must keep its process.
+
+    The primary runs on node1, because an isolated node knows only which of its own groups are suspended.
+    """
+    quorate_output(lab, 1, "group", "move", "db", "--to", "node1", "--wait")
+    wait_for_replicas(lab)
+    question = "SELECT pg_postmaster_start_time()"
+    started = sql(lab, question)
+    lab.partition_all(["a", "b"])
+    try:
+        yield
+    finally:
+        lab.heal()
+    until("the same primary responds", lambda: sql(lab, question) == started, TIMEOUT_S)
+
+
+def test_console_shows_a_suspension_and_its_end(lab: Lab, page: Page) -> None:
+    page.goto("/groups/db")
+    with network_outage(lab):
+        expect(page.locator("body")).to_contain_text("This node, node1, has no majority")
+        expect(page.locator(".state")).to_contain_text("suspended")
+    expect(page.locator("body")).not_to_contain_text("has no majority")
+    expect(page.locator(".state")).to_contain_text("online on node1")
 
 
 def test_replica_is_restarted_rebuilt_and_made_primary(lab: Lab, page: Page) -> None:
