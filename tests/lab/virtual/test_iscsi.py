@@ -81,12 +81,12 @@ printf '%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -sa files
 printf '%s\\n' [office] 'path = /srv/office' 'read only = no' >>/etc/samba/smb.conf
 systemctl start smbd
 """
-SMB_WRITER = """
-import itertools, os, time
+WRITER = """
+import itertools, os, sys, time
 file = None
 for number in itertools.takewhile(lambda _: not os.path.exists("/run/enough"), itertools.count()):
     try:
-        file = file or os.open("/mnt/smb/lines", os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
+        file = file or os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_SYNC)
         os.write(file, b"%d\\n" % number)
         print(number, flush=True)
     except OSError as problem:
@@ -94,6 +94,14 @@ for number in itertools.takewhile(lambda _: not os.path.exists("/run/enough"), i
         file = None
     time.sleep(0.2)
 """
+KERNEL_NFS_SERVER = """
+mkdir -p /srv/data
+echo '/srv/data 10.77.9.0/24(rw,no_root_squash,no_subtree_check,fsid=1,mountpoint)' >/etc/exports
+for name in lease-time grace-time; do nfsconf --set nfsd $name 20; done
+systemctl daemon-reload
+sync
+"""
+"""Clients wait for the grace time after each start of the server. The usual 90 s would only make the test longer."""
 
 
 @pytest.fixture(scope="module")
@@ -161,16 +169,32 @@ def test_cifs_mount_with_a_password_moves_and_fails_over(machines: Machines, bea
     beacons.check_file("office", 3, "/srv/office/steps")
 
 
-def test_smb_client_keeps_its_mount_and_data_through_a_move_and_a_power_loss(
-    machines: Machines, beacons: Beacons, tmp_path: Path
-) -> None:
+def check_writes_survive_a_move_and_a_power_loss(machines: Machines, group: str, mount: str, on_server: str) -> None:
+    """Let machine 3 write into its mount of a group that runs on node 1. `on_server` is the shared directory."""
+
     def written() -> list[str]:
-        return [line for line in machines.run(3, "cat /run/writer.out").splitlines() if line.isdigit()]
+        return [line for line in machines.run(3, f"cat /run/{group}.out").splitlines() if line.isdigit()]
 
     def until_it_writes() -> None:
         before = len(written())
         machines.until("the client writes", lambda: len(written()) > before + 5, 300)
 
+    start = f"systemd-run -p StandardOutput=file:/run/{group}.out python3 -IS /run/writer.py {mount}/lines"
+    machines.run(3, f"cat >/run/writer.py; rm -f /run/enough; touch /run/{group}.out; {start}", text=WRITER)
+    until_it_writes()
+    machines.quorate("group", "move", group, "--to", "node2", "--wait")
+    until_it_writes()
+    machines.lab.power_off(2)
+    until_it_writes()
+
+    print(machines.run(3, f"touch /run/enough; grep -v '^[0-9]*$' /run/{group}.out || true"))
+    machines.until("the client has ended", lambda: machines.attempt(3, f"umount {mount}").returncode == 0)
+    check_nothing_lost(set(written()) - set(machines.run(1, f"cat {on_server}/lines").splitlines()))
+
+
+def test_smb_client_keeps_its_mount_and_data_through_a_move_and_a_power_loss(
+    machines: Machines, beacons: Beacons, tmp_path: Path
+) -> None:
     for node in (1, 2):
         machines.run(node, "useradd --uid 2000 ann; sync")
     (tmp_path / "users").write_text(f"ann={PASSWORD}\n")
@@ -182,17 +206,25 @@ def test_smb_client_keeps_its_mount_and_data_through_a_move_and_a_power_loss(
     machines.run(1, "chown ann /srv/data/public")
     check_no_false_warning(machines.try_quorate, "smb")
     machines.run(3, f"mkdir /mnt/smb; PASSWD='{PASSWORD}' mount -t cifs -o username=ann //10.77.9.81/smb /mnt/smb")
-    start = "systemd-run -u writer -p StandardOutput=file:/run/writer.out python3 -IS /run/writer.py"
-    machines.run(3, f"cat >/run/writer.py; touch /run/writer.out; {start}", text=SMB_WRITER)
-    until_it_writes()
-    machines.quorate("group", "move", "smb", "--to", "node2", "--wait")
-    until_it_writes()
-    machines.lab.power_off(2)
-    until_it_writes()
+    check_writes_survive_a_move_and_a_power_loss(machines, "smb", "/mnt/smb", "/srv/data/public")
 
-    print(machines.run(3, "touch /run/enough; grep -v '^[0-9]*$' /run/writer.out || true"))
-    machines.until("the client has ended", lambda: machines.attempt(3, "umount /mnt/smb").returncode == 0)
-    check_nothing_lost(set(written()) - set(machines.run(1, "cat /srv/data/public/lines").splitlines()))
+
+def test_nfs_server_of_the_kernel_moves_and_fails_over_as_a_unit(machines: Machines, beacons: Beacons) -> None:
+    """The unit has no process that could be killed, and its exports keep the disk busy until it has stopped."""
+    for node in (1, 2):
+        machines.run(node, KERNEL_NFS_SERVER)
+    machines.run(1, f"mkfs.ext4 -qF {DATA}")
+    unit = ("--unit", "nfs-server", "--address", "10.77.9.82/24")
+    machines.quorate("add", "knfsd", *unit, "--disk", DATA, "--mount-point", "/srv/data", "--no-start")
+    beacons.groups["knfsd"] = True  # the fixture deletes the group
+    machines.quorate("group", "start", "knfsd", "--to", "node1", "--wait")
+    check_no_false_warning(machines.try_quorate, "knfsd")
+    assert ":2049 " in machines.run(1, "ss -Hltn")
+    assert ":2049 " not in machines.run(2, "systemctl start nfs-server; ss -Hltn")
+    machines.run(3, "mkdir /mnt/knfsd; mount -t nfs4 10.77.9.82:/srv/data /mnt/knfsd")
+    check_writes_survive_a_move_and_a_power_loss(machines, "knfsd", "/mnt/knfsd", "/srv/data")
+    machines.restore()
+    assert ":2049 " not in machines.run(2, "ss -Hltn")
 
 
 def test_nfs_client_keeps_its_lock_and_data_through_a_move_and_a_power_loss(machines: Machines) -> None:
