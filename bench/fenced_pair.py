@@ -45,9 +45,9 @@ LOSSES: dict[str, Callable[[Devices], object]] = {
 
 
 def report_gap(cluster: FencedCluster, name: str) -> None:
-    """Report the longest wait of the client. `undisturbed` has checked that one process has answered every probe."""
-    gap_ms = outages.longest_outage_ms(outages.read_probes(cluster.scenario.record_path), threshold_ms=0)
-    report(f"{name}: longest time between two responses", gap_ms, "ms", note="no restart, no failed probe")
+    """Report the longest outage, or 0. `undisturbed` has checked that one process has answered every probe."""
+    gap_ms = outages.longest_outage_ms(outages.read_probes(cluster.scenario.record_path))
+    report(f"{name}: longest outage", gap_ms, "ms", note="no restart, no failed probe")
 
 
 def measure_silence(length_s: float) -> None:
