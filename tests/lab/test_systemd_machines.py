@@ -65,8 +65,8 @@ def test_machine_with_systemd_cannot_change_the_kernel_of_this_computer(lab: Lab
     assert output(lab, "systemctl", "is-system-running") == "running"
     assert "denied" in output(lab, "sysctl", "-w", "kernel.panic=7")
     assert output(lab, "sysctl", "-w", "net.ipv4.ip_forward=1") == "net.ipv4.ip_forward = 1"
-    output(lab, "rm", "/etc/passwd")
-    assert Path("/etc/passwd").exists()
+    assert output(lab, "rm", "/etc/shells") == ""  # the later tests on these machines do not need this file
+    assert Path("/etc/shells").exists()
 
 
 def test_every_user_of_a_lab_machine_can_use_the_paths_of_the_package(lab: Lab) -> None:

@@ -76,7 +76,7 @@ async def test_certificate_is_set_and_renewed_while_redis_runs(tmp_path: Path) -
 @pytest.mark.slow
 def test_certificates_that_replicas_would_reject_are_named(tmp_path: Path) -> None:
     key, leaf, root = issue(tmp_path, "ca")
-    for pem, why in ((key + leaf, "must end with the root"), ("".join(issue(tmp_path, "old", -1)), "has expired")):
+    for pem, why in ((key + leaf, "must end with the root"), ("".join(issue(tmp_path, "old", 0)), "has expired")):
         with pytest.raises(UnusableCertificate, match=why):
             check_certificate(pem)
     (tmp_path / "file").write_text(key + leaf)
