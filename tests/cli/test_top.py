@@ -236,6 +236,17 @@ async def test_screen_of_a_node_without_a_majority_shows_the_past(line: CommandL
         await ann.sees("node1 has no majority, and what you see is ", "◌ was online")
 
 
+async def test_screen_shows_the_groups_while_the_cluster_database_does_not_respond(line: CommandLine) -> None:
+    """Only the history needs the database. Its failure once hid everything behind "does not respond"."""
+
+    async def lose_the_database() -> None:
+        line.world.engine.available = False
+
+    line.do(lose_the_database())
+    async with person_at(line.root / "run/quorate/service.sock") as ann:
+        await ann.sees("node1", "web", "db")
+
+
 def test_no_other_command_loads_textual() -> None:
     """The library takes longer to load than everything else."""
     program = (

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import Page, expect
 from real_nodes.built_packages import execute
 from real_nodes.client_browser import console_of
 from real_nodes.day_two import DATABASE, TIMEOUT_S, replicas_in_sync, sql
-from real_nodes.made_labs import quorate_output, shown, with_systemd
+from real_nodes.made_labs import quorate_output, seen_from_here, shown, with_systemd
 from real_nodes.under_watch import until
+from top_screen import person_at
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_MOUNT_POINT as SHARED
 from quorate.lab.scenario import Scenario
+from quorate.node.config.paths import FilePaths
 
 pytestmark = [
     pytest.mark.root,
@@ -74,6 +77,15 @@ def network_outage(lab: Lab) -> Iterator[None]:
     finally:
         lab.heal()
     until("the same primary responds", lambda: sql(lab, question) == started, TIMEOUT_S)
+
+
+async def test_top_shows_a_suspension_and_its_end(lab: Lab) -> None:
+    wait_for_replicas(lab)
+    async with person_at(seen_from_here(lab, 1, str(FilePaths(Path("/")).daemon_socket)), 140, 40) as ann:
+        await ann.sees("Live from node1", "All served")
+        with network_outage(lab):
+            await ann.sees("suspended", "node1 has no lease", "node1 has no majority")
+        await ann.sees("Live from node1", "All served")
 
 
 def test_console_shows_a_suspension_and_its_end(lab: Lab, page: Page) -> None:

@@ -153,7 +153,7 @@ class TopApp(App[None]):
             self._shown_position = as_of.generation, as_of.revision
             if isinstance(self.screen, ChangeDialog):
                 self.screen.refresh_preview()
-        changes = self._feed.state.changes if self._feed.state is not None else None
+        changes = self._feed.changes
         if changes is not None:
             lines = recent_activity(summary.clock, changes, summary.incidents)[
                 : 3 if self.size.height < TALL_LAYOUT_MIN_LINES else 6

@@ -39,7 +39,6 @@ class FetchedState(LocalValue):
     status: ClusterStatus
     me: WhoAmI
     incidents: IncidentList
-    changes: PastChanges
     read_s: float
     """The monotonic time when `status` was last known to be the current state."""
 
@@ -50,10 +49,12 @@ class ClusterFeed:
     def __init__(self, cluster: AsyncCluster, updated: Callable[[], None]) -> None:
         """Initialize the feed without fetching yet. The callback `updated` is called when the fetched data changes."""
         self._cluster, self._updated = cluster, updated
-        self._changed, self._is_new = asyncio.Event(), asyncio.Event()
+        self._changed, self._forecast_is_due, self._history_is_due = asyncio.Event(), asyncio.Event(), asyncio.Event()
         self.state: FetchedState | None = None
         self.forecast: Forecast | None = None
         """The predicted effects of each possible failure. None until the first forecast has arrived."""
+        self.changes: PastChanges | None = None
+        """The latest configuration changes. None until the first response. Without a majority, they are not renewed."""
         self.problems: tuple[Problem, ...] = ()
         """Why the last request failed. Empty if it did not."""
 
@@ -70,18 +71,20 @@ class ClusterFeed:
         return summarize(status, me, forecast, known.incidents, clock)
 
     async def run(self) -> None:
-        """Keep fetching the cluster's state, its events and its failover forecast, until canceled."""
+        """Keep fetching the cluster's state, its events, its history and its failover forecast, until canceled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._refresh_loop())
             tasks.create_task(self._forecast_loop())
+            tasks.create_task(self._history_loop())
             tasks.create_task(self._watch_events())
 
     async def _refresh_loop(self) -> None:
         while True:
             self._changed.clear()
             try:
-                self.state, self.problems = await _read_everything(self._cluster), ()
-                self._is_new.set()
+                self.state, self.problems = await _read_state(self._cluster), ()
+                self._forecast_is_due.set()
+                self._history_is_due.set()
                 self._updated()
                 await asyncio.sleep((time.monotonic() - self.state.read_s) * (1 / MAX_REFRESH_DUTY_CYCLE - 1))
                 while not await _wait_for_event(self._changed, FRESHNESS_CHECK_INTERVAL_S) and await self._is_current():
@@ -102,13 +105,22 @@ class ClusterFeed:
 
     async def _forecast_loop(self) -> None:
         while True:
-            await self._is_new.wait()
-            self._is_new.clear()
+            await self._forecast_is_due.wait()
+            self._forecast_is_due.clear()
             began_s = time.monotonic()
             with contextlib.suppress(CallFailed, Refused):  # the other requests report the failure
                 self.forecast = await self._cluster.call(api.FORECAST())
                 self._updated()
             await asyncio.sleep((time.monotonic() - began_s) * (1 / MAX_FORECAST_DUTY_CYCLE - 1))
+
+    async def _history_loop(self) -> None:
+        # Only the history needs the cluster database. A node without a majority must still show what it knows.
+        while True:
+            await self._history_is_due.wait()
+            self._history_is_due.clear()
+            with contextlib.suppress(CallFailed, Refused):  # the status reports the failure
+                self.changes = await self._cluster.call(api.LIST_HISTORY(limit=6))
+                self._updated()
 
     async def _watch_events(self) -> None:
         while True:
@@ -118,14 +130,13 @@ class ClusterFeed:
             await asyncio.sleep(RETRY_INTERVAL_S)
 
 
-async def _read_everything(cluster: AsyncCluster) -> FetchedState:
+async def _read_state(cluster: AsyncCluster) -> FetchedState:
     me = await cluster.call(api.WHO_AM_I())  # not timed: it includes the connection setup
     began_s = time.monotonic()
     return FetchedState(
         status=await cluster.status(),
         me=me,
         incidents=await cluster.call(api.LIST_INCIDENTS()),
-        changes=await cluster.call(api.LIST_HISTORY(limit=6)),
         read_s=began_s,
     )
 
