@@ -13,6 +13,7 @@ import select
 import socket
 import ssl
 import struct
+import traceback
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -157,6 +158,16 @@ async def test_response_is_read_in_each_of_its_forms(send: Send, answer: bytes) 
 async def test_response_that_is_truncated_or_corrupt_is_no_response(send: Send, answer: bytes) -> None:
     with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoResponse):
         await send(get(server))
+
+
+@pytest.mark.parametrize("answer", [b"", OK + b"Content-Length: 9\r\n\r\nabc"], ids=["lost", "truncated"])
+async def test_failed_response_is_closed_before_the_garbage_collector_finds_it(answer: bytes) -> None:
+    """Otherwise, Python 3.13 prints a traceback. Older versions hide that error."""
+    with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoResponse) as raised:
+        await send_directly(get(server))
+    assert raised.value.__cause__ is not None
+    frames = [frame for frame, _ in traceback.walk_tb(raised.value.__cause__.__traceback__)]
+    assert {frame.f_locals["response"].closed for frame in frames if "response" in frame.f_locals} == {True}
 
 
 @pytest.mark.parametrize("part", [b"x" * 1000, b"A: b\r\n" * 100], ids=["one line", "many lines"])

@@ -90,9 +90,10 @@ class DirectHttpClient:
             with _translate_errors(request, peer, was_sent=True):
                 connection.settimeout(read_timeout_s)
                 _write(connection, request)
-                response = _read_head(_Reader(connection, read_timeout_s, deadline_s))
-                yield response.status, _chunks(response)
-                is_kept = not response.will_close and (response.isclosed() if response.chunked else not response.length)
+                with _open_response(_Reader(connection, read_timeout_s, deadline_s)) as response:
+                    yield response.status, _chunks(response)
+                    is_complete = response.isclosed() if response.chunked else not response.length
+                    is_kept = is_complete and not response.will_close
         finally:
             if is_kept:
                 self._unused.append((connection, boot_time_s()))
@@ -144,15 +145,17 @@ def _write(connection: socket.socket, request: HttpRequest) -> None:
         return  # a server that refuses a large request says why, and then closes the connection
 
 
-def _read_head(reader: _Reader) -> HTTPResponse:
-    response = HTTPResponse(cast("socket.socket", reader))
-    with contextlib.suppress(RemoteDisconnected):
-        response.begin()
-    if reader.is_at_end:  # `begin` takes the end of the connection for the end of the headers
-        raise ValueError("the connection has ended without a response")  # TLS reports a failed keepalive so, too
-    if response.length is None and not response.chunked and response.getheader("content-length"):
-        raise ValueError("the response has an invalid length")
-    return response
+@contextlib.contextmanager
+def _open_response(reader: _Reader) -> Iterator[HTTPResponse]:
+    # The garbage collector can close the buffer of a response before the response. Python 3.13 then prints a traceback.
+    with HTTPResponse(cast("socket.socket", reader)) as response:
+        with contextlib.suppress(RemoteDisconnected):
+            response.begin()
+        if reader.is_at_end:  # `begin` takes the end of the connection for the end of the headers
+            raise ValueError("the connection has ended without a response")  # TLS reports a failed keepalive so, too
+        if response.length is None and not response.chunked and response.getheader("content-length"):
+            raise ValueError("the response has an invalid length")
+        yield response
 
 
 def _chunks(response: HTTPResponse) -> Iterator[bytes]:
