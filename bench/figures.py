@@ -10,7 +10,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 from statistics import median
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.model.base import Value, encode
 
@@ -29,10 +29,9 @@ The worst of a few runs varies more than their median.
 """
 
 _missed = list[str]()
-_Size = TypeVar("_Size")
 
 
-def sized(usual: _Size, smallest: _Size) -> _Size:
+def sized[Size](usual: Size, smallest: Size) -> Size:
     """Return a count or a duration. The smallest one only shows that the benchmark works."""
     return smallest if os.environ.get(SMALLEST) else usual
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import argparse
 import json
 import time
-from typing import Final
+from typing import Final, override
 
 from servers.postgresql_programs import PROGRAMS
 
@@ -20,7 +20,6 @@ from figures import sized
 from other_clusters import NODES, TIMEOUT_S, machines, pause_at_random, require, run, start
 from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_MOUNT_POINT
 from quorate.lab.scenario import Scenario
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from replicated_database import Database
 

@@ -20,7 +20,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from real_nodes import database_prober
 from servers.postgresql_programs import PROGRAMS
@@ -39,7 +39,6 @@ from quorate.lab.plan import (
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, Scenario, prepend_venv_to_path
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 
 LAB: Final = "bench-database"
 ADDRESS: Final = "10.77.9.100"

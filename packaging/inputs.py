@@ -1,11 +1,13 @@
 """Get what the package contains besides Quorate and its libraries: Python and libpq from conda-forge, etcd from Debian.
 
     packaging/python packaging/inputs.py etcd        print the path of the locked etcd, and download it if necessary
-    packaging/python packaging/inputs.py tool NAME   the same for the directory of a tool of the build or soak
+    packaging/python packaging/inputs.py tool NAME   the same for the directory of `python`, or of a tool of the build
     packaging/python packaging/inputs.py renew       lock the newest versions, for this machine's architecture
 
 `locks/ARCHITECTURE.json` names each file with its hash. Debian deletes replaced files after some time: then renew.
 Files of Debian come from the mirror that apt uses, or from QUORATE_DEBIAN_MIRROR. They are kept in build/inputs.
+
+This file and `conda_forge.py` must also run with Debian's own Python, because they install the newer one.
 """
 
 from __future__ import annotations
@@ -28,14 +30,15 @@ from typing import Any, Final
 
 HERE: Final = Path(__file__).resolve().parent
 CACHE: Final = HERE.parent / "build/inputs"
-WANTED: Final = ("python=3.13", "libpq")
+WANTED: Final = (f"python={(HERE.parent / '.python-version').read_text().strip()}", "libpq")
 SYSTEM: Final = f"linux-{platform.machine().removeprefix('x86_')}"
 TOOLS: Final = {
     "binutils": (f"binutils_impl_{SYSTEM}", "zstd"),
     "actionlint": ("actionlint",),
+    "nodejs": ("nodejs=26",),
     "glibc-of-rhel-9": (f"sysroot_{SYSTEM}=2.34", "libgcc", "libstdcxx"),
 }
-"""The packages of conda-forge for each tool. The build uses the first one, and the soak the others."""
+"""The packages of conda-forge for each tool. The build uses the first one, and the tests the others."""
 SUITE: Final = "testing"
 """The stable releases of Debian have no etcd from which the step to 3.6 is possible."""
 TIMEOUT_S: Final = 600
@@ -130,7 +133,7 @@ def conda_environment(prefix: Path, final_prefix: str, locked: list[dict[str, st
 
 def tool(name: str) -> Path:
     """Return the directory of a locked tool. Install it if necessary."""
-    locked = lock()["tools"][name]
+    locked = lock()["conda"] if name == "python" else lock()["tools"][name]
     CACHE.mkdir(parents=True, exist_ok=True)
     prefix = CACHE.resolve() / f"{name}-{hashlib.sha256(json.dumps(locked).encode()).hexdigest()[:8]}"
     with prefix.with_suffix(".lock").open("w") as turn:
@@ -188,7 +191,7 @@ def main() -> None:
     match sys.argv[1:]:
         case ["etcd"]:
             sys.stdout.write(f"{etcd_files() / 'usr/bin/etcd'}\n")
-        case ["tool", name] if name in TOOLS:
+        case ["tool", name] if name in {*TOOLS, "python"}:
             sys.stdout.write(f"{tool(name)}\n")
         case ["renew"]:
             LOCK.write_text(json.dumps(renew(), indent=1) + "\n")

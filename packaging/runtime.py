@@ -68,6 +68,17 @@ def copy_python(program: Path, library: Path, directory: Path) -> None:
         script.chmod(0o644)
 
 
+def add_local_python(directory: Path) -> Component:
+    """Add the Python that runs this program, with the libraries that it has beside those of the machine."""
+    program, library = Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib")).resolve()
+    copy_python(program, library, directory)
+    modules = (library / "lib-dynload" / one.name for one in directory.glob("lib/*/lib-dynload/*.so"))
+    for name, path in set(re.findall(r"(\S+) => (/\S+)", run("ldd", program, *modules))):
+        if Path(path).resolve().parent == library.parent:
+            shutil.copy(path, directory / "lib" / name)
+    return component("python", platform.python_version())
+
+
 def add_conda(directory: Path, prefix: Path) -> list[Component]:
     """Add Python and libpq of conda-forge, and only those libraries which they load."""
     records = inputs.conda_environment(prefix, FINAL, inputs.lock()["conda"])
@@ -166,8 +177,7 @@ def main() -> None:
     options = parser.parse_args()
     directory, is_local = options.folder.resolve(), options.local
     if is_local:
-        copy_python(Path(sys.executable).resolve(), Path(sysconfig.get_path("stdlib")), directory)
-        found = [component("python", platform.python_version())]
+        found = [add_local_python(directory)]
     else:
         with tempfile.TemporaryDirectory(dir=directory.parent) as work:
             found = add_conda(directory, Path(work) / "conda")

@@ -12,6 +12,7 @@ import subprocess
 import zlib
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import override
 
 import pytest
 from hypothesis import settings
@@ -22,7 +23,6 @@ from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
 
 from quorate.adapters.process import syscalls
 from quorate.lab.privileges import can_use_namespaces
-from quorate.runtime.overriding import override
 
 settings.register_profile(
     "quorate",

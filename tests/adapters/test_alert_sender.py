@@ -11,6 +11,7 @@ import tracemalloc
 from collections.abc import AsyncIterator, Iterable
 from email.message import Message
 from pathlib import Path
+from typing import override
 
 import pytest
 from aiosmtpd.handlers import Message as MessageHandler
@@ -22,7 +23,6 @@ from quorate.adapters import alerts
 from quorate.adapters.alerts import RealAlertSender
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
-from quorate.runtime.overriding import override
 from quorate.runtime.proxy import PROXY_URL_VARIABLE
 from quorate.runtime.threads import in_thread
 

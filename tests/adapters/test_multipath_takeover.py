@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 from collections.abc import Callable, Iterator
+from typing import override
 
 import pytest
 from fakes.scsi_memory import MemoryTarget
@@ -17,7 +18,6 @@ from servers.iscsi_target import Cable, OpenDisk
 from quorate.adapters.scsi.commands import ReservationConflict
 from quorate.adapters.scsi.new_paths import register_unused_path
 from quorate.adapters.scsi.shared_disk import SharedDisk
-from quorate.runtime.overriding import override
 
 PREVIOUS, NEW, COUNTER_BITS = 0x100, 0x200, 4
 CABLES = [plugged for plugged in itertools.product((True, False), repeat=3) if any(plugged)]

@@ -51,7 +51,7 @@ class Echo:
             try:
                 data, sender = self._socket.recvfrom(64)
                 self._socket.sendto(data, sender)
-            except (TimeoutError, PermissionError):  # the kernel dropped the response
+            except TimeoutError, PermissionError:  # the kernel dropped the response
                 continue
 
     def close(self) -> None:

@@ -56,7 +56,7 @@ async def answers(connection: Connection) -> bool:
     try:
         writer.write(b"hello")
         return await reader.readexactly(5) == b"hello"
-    except (OSError, asyncio.IncompleteReadError):
+    except OSError, asyncio.IncompleteReadError:
         return False
 
 

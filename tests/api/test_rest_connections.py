@@ -28,7 +28,6 @@ from quorate.api.listeners.unauthenticated import (
 )
 from quorate.files import key_names
 from quorate.runtime.threads import in_thread
-from quorate.runtime.tls_socket import patch_socket_leak
 
 
 @pytest.fixture
@@ -83,7 +82,7 @@ def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() ->
 @pytest.mark.parametrize("listener", ["API", "console"])
 async def test_memory_of_closed_connections_is_freed_without_the_garbage_collector(rest: Rest, listener: str) -> None:
     """TLS leaves objects that refer to each other. They once filled the memory of a daemon."""
-    tls = patch_socket_leak(ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE))
+    tls = ssl.create_default_context(cafile=rest.pki / key_names.NODE_CA_CERT_FILE)
     proxy, paths = ConsoleProxy(rest.root / "service.sock", os.geteuid(), lambda: None), TlsPaths.in_directory(rest.pki)
     port = rest.port if listener == "API" else free_port()
     if listener == "console":

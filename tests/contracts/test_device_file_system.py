@@ -13,6 +13,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import override
 
 import pytest
 from loop_clock import leap
@@ -26,7 +27,6 @@ from quorate.adapters.scsi.commands import ScsiStatus
 from quorate.adapters.scsi.reservations import ReservationClient
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.ports.quorum_storage import ClaimRefused, QuorumStorageHandle, RaftPosition, StorageLost
-from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("iscsi")]
 

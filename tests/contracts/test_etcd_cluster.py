@@ -45,7 +45,7 @@ async def write_once(store: EtcdStore, key: str) -> None:
     while True:
         try:
             await store.commit([KeyAbsent(key)], [Put(key, b"")])
-        except (StoreUnavailable, CommitOutcomeUnknown):
+        except StoreUnavailable, CommitOutcomeUnknown:
             await asyncio.sleep(0.02)
         else:
             return  # written now, or by an attempt whose response was lost

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import aclosing, closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
+from typing import override
 
 import httpx2
 import msgspec
@@ -58,10 +58,7 @@ from quorate.adapters.etcd.messages import (
 from quorate.adapters.etcd.protobuf import encode
 from quorate.core.authority.timings import WIDE_TIMINGS
 from quorate.model.base import replace
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
-
-Shown = TypeVar("Shown")
 
 RETRY_FOR_S = 30.0
 PUT = TxnRequest(success=(RequestOp(request_put=PutRequest(b"/k", b"1")),))
@@ -401,7 +398,7 @@ async def test_watch_receives_no_more_while_much_is_unread() -> None:
 async def test_fields_have_the_numbers_of_etcd(member: EtcdMembers, etcd_client: EtcdClient) -> None:
     """etcd names the same fields in its JSON."""
 
-    def in_json(path: str, kind: type[Shown]) -> Shown:
+    def in_json[Shown](path: str, kind: type[Shown]) -> Shown:
         text = httpx2.post(f"{url}{path}", content=b"{}", trust_env=False, timeout=RETRY_FOR_S).content
         return msgspec.json.decode(text.replace(b'"ID"', b'"id"'), type=kind, strict=False)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from typing import ClassVar, Final, cast
+from typing import ClassVar, Final, cast, override
 
 from in_memory.fenced_nodes import Records, devices, fenced_pair, kept_running, paired
 
@@ -48,7 +48,6 @@ from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.monitoring.alerts import build_alert_message
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
-from quorate.runtime.overriding import override
 
 WRITE_S: Final = 0.02
 STEP_S: Final = 10.0

@@ -6,6 +6,7 @@ A case that fails is printed as a transcript. Add its lines to tests/decisions/g
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import override
 
 from hypothesis import given, note
 from hypothesis import strategies as st
@@ -14,7 +15,6 @@ from decisions.group_stage import GroupStage
 from quorate.core.placement.filters import allowed_nodes, incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import STOPPED_STATES, Assignment, should_group_be_online
-from quorate.runtime.overriding import override
 
 
 class Checked(GroupStage):

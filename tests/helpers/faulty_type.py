@@ -10,13 +10,12 @@ import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable
-from typing import Any, ClassVar
+from typing import Any, ClassVar, override
 
 from misbehaving_types import WellBehaved
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import Context, ResourceFailed
 
 MEBIBYTE = 1 << 20

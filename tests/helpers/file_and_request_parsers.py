@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final, override
 from urllib.parse import quote_from_bytes, unquote
 
 from foreign_configurations import USUAL_CIB, installed_type
@@ -64,11 +64,8 @@ from quorate.ports.secret_keys import PASSPHRASE_KEY_NAME, DecryptionError
 from quorate.ports.store import RevisionCompacted
 from quorate.resources.generic_application import MAX_PID_FILE_BYTES
 from quorate.resources.stray_process import find_unmanaged_process
-from quorate.runtime.overriding import override
 from quorate.schema.problems import ProblemDocument
 from quorate.sdk.resource_type import CannotComeOnlineHere
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -84,7 +81,7 @@ class Parser:
     """How many times longer than others the parser takes. It gets fewer inputs accordingly."""
 
 
-def in_file(read: Callable[[Path], T]) -> Callable[[bytes], T]:
+def in_file[T](read: Callable[[Path], T]) -> Callable[[bytes], T]:
     """Return a function that writes its input into a file, and lets `read` read this file."""
 
     def read_content(data: bytes) -> T:

@@ -10,12 +10,11 @@ import asyncio
 import os
 import time
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, override
 
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
-from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Json, ResourceFailed, ResourceType
 

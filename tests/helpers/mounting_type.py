@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 import os
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, override
 
 from quorate.model.resources.resource_type import Manifest
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import ResourceType
 
 MOUNT_POINT_ENVIRONMENT = "QUORATE_TEST_MOUNT_POINT"

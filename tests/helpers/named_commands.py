@@ -77,7 +77,7 @@ def _parse(command: click.Command, words: list[str], *, is_whole: bool) -> None:
         return
     try:
         command.make_context("quorate", list(_with_values(command, words))).close()
-    except (click.MissingParameter, click.BadOptionUsage, click.exceptions.NoArgsIsHelpError):
+    except click.MissingParameter, click.BadOptionUsage, click.exceptions.NoArgsIsHelpError:
         if is_whole:
             raise
 

@@ -6,6 +6,7 @@ import json
 import random
 import subprocess
 from pathlib import Path
+from typing import override
 
 import pytest
 from kit_cases import BY_TYPE, DISK, Case, empty_disk, options_of, prepare
@@ -23,7 +24,6 @@ from quorate.lab.type_check.replicas import (
     inject_failures,
 )
 from quorate.resources import find_manifest
-from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
 

@@ -22,7 +22,6 @@ from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import FilePaths
 from quorate.resource_host.facilities.start_markers import StartMarkerStore
-from quorate.runtime.tls_socket import TlsSocket
 from quorate.wire.host_channel import Open
 
 pytestmark = pytest.mark.etcd
@@ -88,7 +87,6 @@ def opens_database(lab: Lab, number: int, certificate: Path, key: Path) -> list[
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.load_cert_chain(certificate, key)
-    context.sslsocket_class = TlsSocket
     found: list[bool | None] = []
     for port in (7402, 7403):
         address = (lab.machine(number).loopback_address, port)

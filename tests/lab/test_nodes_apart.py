@@ -10,7 +10,7 @@ import json
 import signal
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, override
 
 import pytest
 from real_nodes.made_labs import on_loopback
@@ -21,7 +21,6 @@ from quorate.lab.cluster import Lab
 from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import CLI_ARGV
-from quorate.runtime.overriding import override
 
 pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 

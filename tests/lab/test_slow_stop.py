@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import override
 
 import pytest
 from real_nodes.made_labs import on_loopback, quorate_output, shown, voters_up
@@ -15,7 +16,6 @@ from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import CLI_ARGV
 from quorate.node.config.paths import ROOT_ENV_VAR, FilePaths
-from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.etcd
 

@@ -7,7 +7,7 @@ import itertools
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing
 from dataclasses import replace
-from typing import cast
+from typing import cast, override
 
 import pytest
 from fakes.store_memory import Fault, MemoryStore
@@ -41,7 +41,6 @@ from quorate.node import store_client as store_link
 from quorate.node.store_client import PrefixedStore, execute_request
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 
 READ = ReadRequest(purposes.RenewLease(), ("member/1",))

@@ -43,11 +43,10 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 
 def previous_sources(directory: Path, commit: str) -> Path:
-    """Return a directory with the earlier release, which uses the libraries of this environment."""
+    """Return a directory with the earlier release. Its build sets up the Python and the libraries that it had."""
     directory.mkdir()
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
-    (directory / ".venv").symlink_to(ROOT / ".venv")
     return directory
 
 

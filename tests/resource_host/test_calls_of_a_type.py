@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import ClassVar
+from typing import ClassVar, override
 
 import pytest
 from in_memory.quiet_host import QuietHost
@@ -20,7 +20,6 @@ from quorate.model.security.secret import resource_associated_data
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceType
 from quorate.wire.host_channel import ControlResponse, LogRecord, OfflineReason, Open, ReportedState
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from contextlib import closing
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, override
 
 import pytest
 from in_memory.quiet_host import QuietHost
@@ -17,7 +17,6 @@ from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import ResourceType
 from quorate.wire.host_channel import Open, ReportedState
 from quorate.wire.lease_page import LeaseReader, LeaseWriter

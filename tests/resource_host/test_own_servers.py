@@ -10,6 +10,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
+from typing import override
 
 import msgspec
 import pytest
@@ -32,7 +33,6 @@ from quorate.resources.server_processes import (
     find_server,
     find_vm,
 )
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.memory import MemoryContext, MemorySandbox, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, override
 
 import msgspec
 import pytest
@@ -29,7 +29,6 @@ from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.server.directories import DirectoryManager
 from quorate.resources.postgresql.server.postmaster import Server
 from quorate.resources.postgresql.server.session import Row
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript
 from quorate.sdk.facilities import CallEnd, Program, Sandbox
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, MemorySandbox, World

@@ -10,13 +10,13 @@ import socket
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from typing import override
 
 import pytest
 from own_user import OWN_USER
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, open_program
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.overriding import override
 from quorate.wire.host_channel import (
     ClusterResponse,
     LogRecord,

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, override
 
 import pytest
 from in_memory.quiet_host import QuietHost
@@ -17,7 +17,6 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.lifecycle.replica import SavedReplicaState
-from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 from quorate.wire import host_channel

@@ -6,6 +6,7 @@ import asyncio
 import re
 import time
 from pathlib import Path
+from typing import override
 
 import msgspec
 import pytest
@@ -30,7 +31,6 @@ from quorate.resources.loading.custom_types import TypeLoadError, load_type_clas
 from quorate.resources.postgresql.config import manifest as postgresql
 from quorate.resources.redis import manifest as redis
 from quorate.resources.storage import nfs_share, samba_share
-from quorate.runtime.overriding import override
 from quorate.sdk import testing
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed, ResourceType

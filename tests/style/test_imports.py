@@ -153,27 +153,6 @@ def test_loading_the_daemon_loads_no_library_that_it_needs_later_or_never() -> N
     assert not {"cryptography", "httpx2"}.intersection(loaded)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("loader", ["_load_server", "_load_forwarder"])
-def test_libraries_that_parse_python_code_are_loaded_by_one_module(loader: str) -> None:
-    """A starting daemon runs both loaders at once. Python 3.11 raises SystemError if two threads parse code."""
-    program = f"""
-import ast, builtins, ssl, traceback
-from quorate.node.daemon.api_listeners import {loader} as load
-def noting(source, file, mode, flags=0, compile=compile, **more):
-    if flags & ast.PyCF_ONLY_AST:
-        loading = [at.filename for at in traceback.extract_stack() if at.name == "<module>"]
-        print(any(file.endswith("http_clients.py") for file in loading))
-    return compile(source, file, mode, flags, **more)
-builtins.compile = noting
-load()
-from quorate.runtime.http_clients import HttpClient
-HttpClient(False)
-"""
-    found = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True).stdout.split()
-    assert set(found) == {"True"}
-
-
 def test_python_modules_are_started_only_by_the_module_programs() -> None:
     """`python_module_argv` leaves the working directory out of the search path.
 

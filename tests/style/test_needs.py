@@ -46,7 +46,7 @@ def project(tmp_path: Path) -> Path:
         ".venv/bin/pip": "#!/bin/sh\n",
         "bin/apt-get": APT_GET,
         "bin/sudo": '#!/bin/sh\n[ "$1" = -n ] || exec "$@"\n',
-        **{name: (ROOT / name).read_text() for name in ("scripts/setup", "tests/helpers/needs.py")},
+        **{name: (ROOT / name).read_text() for name in (".python-version", "scripts/setup", "tests/helpers/needs.py")},
     }
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

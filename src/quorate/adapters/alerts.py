@@ -11,8 +11,8 @@ import io
 import pwd
 import socket
 import ssl
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Final
+from collections.abc import Buffer, Mapping
+from typing import Final, override
 from urllib.parse import urlsplit
 
 from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
@@ -24,14 +24,9 @@ from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.connection_errors import connection_failure
-from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread, raise_if_cancelled
-from quorate.runtime.tls_socket import patch_socket_leak
-
-if TYPE_CHECKING:
-    from typing_extensions import Buffer
 
 DELIVERY_TIMEOUT_S: Final = 25.0
 MAX_ERROR_CHARS: Final = 300
@@ -75,7 +70,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     mail["Auto-Submitted"] = "auto-generated"
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
-    tls = patch_socket_leak(ssl.create_default_context())
+    tls = ssl.create_default_context()
     has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + DELIVERY_TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]

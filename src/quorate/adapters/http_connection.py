@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
+from typing import override
 
 import h11
 from uvicorn.protocols.http.h11_impl import H11Protocol
-
-from quorate.runtime.overriding import override
 
 
 class RequestTimeoutProtocol(H11Protocol):
@@ -47,5 +45,4 @@ class RequestTimeoutProtocol(H11Protocol):
             self._deadline = None
 
     def _abort(self) -> None:
-        with contextlib.suppress(AttributeError):  # Python 3.11.2 raises it if a connection with TLS was closed twice
-            self.transport.abort()
+        self.transport.abort()

@@ -34,7 +34,7 @@ def verify_password(password: str, known_hash: str) -> bool:
     """Return True if the password matches the hash."""
     try:
         Argon2id.verify_phc_encoded(password.encode(), known_hash)
-    except (InvalidKey, ValueError):
+    except InvalidKey, ValueError:
         return False
     return True
 

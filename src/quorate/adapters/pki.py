@@ -183,7 +183,7 @@ def is_key_pair(certificate: bytes, key: bytes) -> bool:
         parse_certificate(read.public_bytes(serialization.Encoding.DER))
         public = read.public_key()
         private = serialization.load_pem_private_key(key, password=None)
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return False
     form = serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     return public.public_bytes(*form) == private.public_key().public_bytes(*form)

@@ -17,7 +17,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.call import SINGLE_CHANGE_HANDLERS, STRANDED_PAIR_HANDLERS, ApiCall, NodeQuerier, ResponseT
+from quorate.api.call import SINGLE_CHANGE_HANDLERS, STRANDED_PAIR_HANDLERS, ApiCall, NodeQuerier
 from quorate.api.caller_limits import CallerLimiter, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import (
@@ -281,7 +281,7 @@ async def _compute_preview(call: ApiCall[Any], route: Route, seen: DryRunFinishe
 def _node_querier(forwarder: Forwarder, caller: Caller) -> NodeQuerier:
     """Return a function that queries other nodes, with a short timeout in case a node is unreachable."""
 
-    async def query_node(
+    async def query_node[ResponseT: Value](
         node: NodeSpec, request: ApiRequest[ResponseT], timeout_s: float = NODE_QUERY_TIMEOUT_S
     ) -> ResponseT | None:
         try:

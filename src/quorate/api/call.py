@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Any, Final, Generic, Protocol, TypeVar
+from typing import Any, Final, Protocol
 
 from quorate.api.failure_reasons import failure_reasons, pending_reasons
 from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
@@ -35,8 +35,6 @@ from quorate.ports.worker import Worker
 from quorate.schema.api_operation import WRITE_QUERY_PARAMETERS, ApiRequest, NoInput
 from quorate.schema.changes import ChangeOutcome, ChangeResponse
 
-InputT = TypeVar("InputT", bound=Value)
-ResponseT = TypeVar("ResponseT", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 ConditionFactory = Callable[[ClusterView, ChangeResult], WaitCondition]
 """Returns the condition that is met when a change has taken effect."""
@@ -47,7 +45,7 @@ StartedIds = Callable[[ChangeResult], set[str]]
 class NodeQuerier(Protocol):
     """Queries another node."""
 
-    def __call__(
+    def __call__[ResponseT: Value](
         self, node: NodeSpec, request: ApiRequest[ResponseT], /, timeout_s: float = ...
     ) -> Awaitable[ResponseT | None]:
         """Return the other node's response, or None on timeout or error. The default timeout is short."""
@@ -75,7 +73,7 @@ def target_node_number(view: ClusterView, done: ChangeResult) -> int:
     return number
 
 
-class ApiCall(LocalValue, Generic[InputT]):
+class ApiCall[InputT: Value](LocalValue):
     """One API request: its caller, its target object and its input."""
 
     context: Context
@@ -234,10 +232,9 @@ def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> WaitConditio
 
 SINGLE_CHANGE_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
 """The handlers that make exactly one change, with `ApiCall.run_change`. Such changes can be batched."""
-HandlerT = TypeVar("HandlerT", bound=Callable[[Any], Awaitable[Value]])
 
 
-def single_change_handler(handler: HandlerT) -> HandlerT:
+def single_change_handler[HandlerT: Callable[[Any], Awaitable[Value]]](handler: HandlerT) -> HandlerT:
     """Register an API handler that makes exactly one `ApiCall.run_change` call, and so can be used in a batch."""
     SINGLE_CHANGE_HANDLERS.add(handler)
     return handler
@@ -266,7 +263,9 @@ def command_handler(
     return single_change_handler(handler)
 
 
-def query_handler(query: Callable[..., ResponseT]) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
+def query_handler[ResponseT: Value](
+    query: Callable[..., ResponseT],
+) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Turn a read-only function into an API handler. `query` gets the node's context and the URL's object name."""
 
     @functools.wraps(query)
@@ -276,7 +275,7 @@ def query_handler(query: Callable[..., ResponseT]) -> Callable[[ApiCall[NoInput]
     return handler
 
 
-def async_query_handler(
+def async_query_handler[ResponseT: Value](
     query: Callable[..., Awaitable[ResponseT]],
 ) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Like `query_handler`, for a coroutine function."""
@@ -288,7 +287,9 @@ def async_query_handler(
     return handler
 
 
-def threaded_handler(query: Callable[[ReadContext], ResponseT]) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
+def threaded_handler[ResponseT: Value](
+    query: Callable[[ReadContext], ResponseT],
+) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Return an API handler that runs `query` in a thread. Use it for queries that are slow in a large cluster."""
 
     @functools.wraps(query)
@@ -298,7 +299,7 @@ def threaded_handler(query: Callable[[ReadContext], ResponseT]) -> Callable[[Api
     return handler
 
 
-def paged_handler(
+def paged_handler[ResponseT: Value](
     query: Callable[[ReadContext, PageRequest], ResponseT],
 ) -> Callable[[ApiCall[NoInput]], Awaitable[ResponseT]]:
     """Return a handler for a paginated list. The query runs in a thread."""
@@ -313,7 +314,7 @@ def paged_handler(
 STRANDED_PAIR_HANDLERS: Final[set[Callable[[Any], Awaitable[Value]]]] = set()
 
 
-def works_in_stranded_pair(handler: HandlerT) -> HandlerT:
+def works_in_stranded_pair[HandlerT: Callable[[Any], Awaitable[Value]]](handler: HandlerT) -> HandlerT:
     """Mark a handler that a node of a fenced pair runs without the cluster database."""
     STRANDED_PAIR_HANDLERS.add(handler)
     return handler

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from starlette.requests import ClientDisconnect
 
@@ -19,8 +19,6 @@ from quorate.model.security.users import Role
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import first_completed
 from quorate.runtime.threads import ThreadLimiter, cpu_time_callback, use_thread_limiter, with_cpu_accounting
-
-T = TypeVar("T")
 
 MAX_THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
 """Shared by all callers with that role. Callers without a role are joining machines and users who sign in."""
@@ -47,7 +45,7 @@ class _CallerUsage:
         self._used_until_s = 0.0
         """The time until which the caller's CPU share is used up, in seconds since boot."""
 
-    async def run(self, work: Callable[[], Coroutine[Any, Any, T]], *, only_reads: bool = True) -> T:
+    async def run[T](self, work: Callable[[], Coroutine[Any, Any, T]], *, only_reads: bool = True) -> T:
         """Run one request, once the caller is within its concurrency and CPU limits."""
         # A change may wait for its effect. That must not block the operator's next change.
         is_counted = self._role is Role.VIEWER or (self._role is Role.OPERATOR and only_reads)
@@ -112,7 +110,7 @@ class CancelOnDisconnect:
         """Allow the request to be cancelled if its client disconnects. Call this after the request's last write."""
         self._allowed.set()
 
-    async def run(self, work: Coroutine[Any, Any, T]) -> T:
+    async def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Return the result of `work`. Raise ClientDisconnect if a disconnect cancelled it."""
         return await first_completed(work, self._wait())
 

@@ -7,22 +7,21 @@ import ssl
 from collections.abc import Callable, Iterable, Mapping
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 from urllib.parse import quote, unquote
 
 from quorate.certificates import parse_certificate
 from quorate.control.execution.access import Caller
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, rank_networks
-from quorate.model.base import CorruptData, decode
+from quorate.model.base import CorruptData, Value, decode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessPeerNode
 from quorate.model.security.users import Role
 from quorate.runtime.http_clients import HttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
-from quorate.runtime.overriding import override
-from quorate.schema.api_operation import ApiRequest, ResponseT_co
+from quorate.schema.api_operation import ApiRequest
 
 ON_BEHALF_OF_HEADER: Final = "x-quorate-on-behalf-of"
 ROLE_HEADER: Final = "x-quorate-role"
@@ -62,15 +61,15 @@ class Forwarder:
         self._certificate = certificate
         self._paths = paths
 
-    async def query(
-        self, node: NodeSpec | WitnessPeerNode, request: ApiRequest[ResponseT_co], caller: Caller | None
-    ) -> ResponseT_co | None:
+    async def query[ResponseT: Value](
+        self, node: NodeSpec | WitnessPeerNode, request: ApiRequest[ResponseT], caller: Caller | None
+    ) -> ResponseT | None:
         """Return another node's response, or None if the node does not respond or rejects the request."""
         operation = request.operation
         try:
             status, response = await self.forward(node, operation.method, request.path, request.content or b"", caller)
             return decode(response, operation.response_type, node.name) if status == HTTPStatus.OK else None
-        except (TemporarilyRefused, ChangeOutcomeUnknown, CorruptData):
+        except TemporarilyRefused, ChangeOutcomeUnknown, CorruptData:
             return None
 
     async def forward(

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Collection, Iterator, Mapping
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
@@ -19,8 +19,6 @@ from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_for_decoding
 from quorate.model.problems import Problem, Refused, build_capped_problems, error, quote_name
-
-ValueT = TypeVar("ValueT", bound=Value)
 
 MAX_ERROR_CHARACTERS: Final = 200
 MAX_SHOWN_PROBLEMS: Final = 200
@@ -35,7 +33,7 @@ def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
     return tuple(build_capped_problems(problems, lambda problem: problem, MAX_SHOWN_PROBLEMS))
 
 
-def parse_body(data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
+def parse_body[ValueT: Value](data: bytes, kind: type[ValueT], *, is_large: bool = False) -> ValueT:
     """Parse a JSON request body into the type `kind`. Raise Refused with all errors.
 
     An empty body counts as `{}`. `is_large` disables the limit on the number of JSON values in the body.
@@ -60,7 +58,7 @@ def _has_too_many_values(raw: object) -> bool:
     return False
 
 
-def parse_fields(raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
+def parse_fields[ValueT: Value](raw: Mapping[str, Any], kind: type[ValueT]) -> ValueT:
     """Convert raw fields to a value of type `kind`. Raise Refused with all problems."""
     fields = _fields_of(kind)
     # Keep these names as strings: hundreds of thousands of objects would keep the garbage collector busy.

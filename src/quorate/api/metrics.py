@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
+from typing import Final, override
 
 from prometheus_client import CONTENT_TYPE_PLAIN_0_0_4, generate_latest
 from prometheus_client.core import Metric
@@ -14,7 +14,6 @@ from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.queries.cluster_metrics import cluster_metrics, should_export_cluster_metrics
 from quorate.control.queries.node_metrics import node_metrics
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 
 METRICS_CONTENT_TYPE: Final = CONTENT_TYPE_PLAIN_0_0_4
 

@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from quorate.api.call import (
     ApiCall,
-    ResponseT,
     async_query_handler,
     changed_object,
     command_handler,
@@ -77,7 +76,7 @@ from quorate.control.queries.readiness import show_readiness
 from quorate.model.base import LocalValue, Value
 from quorate.model.security.users import Role
 from quorate.schema import api, internal_api
-from quorate.schema.api_operation import ApiOperation, BodyT
+from quorate.schema.api_operation import ApiOperation
 
 MAX_BODY_BYTES: Final = 1 << 20
 MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
@@ -164,7 +163,7 @@ VIEWER_DRY_RUNS: Final = frozenset({
 """The changes that a viewer may preview. Like the forecast, they only reveal where groups would go (decision 0223)."""
 
 
-def _route(
+def _route[BodyT: Value, ResponseT: Value](
     operation: ApiOperation[BodyT, ResponseT],
     handler: Callable[[ApiCall[BodyT]], Awaitable[ResponseT]],
     *,

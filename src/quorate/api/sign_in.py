@@ -110,7 +110,7 @@ class SessionManager:
                 lambda view, _: sessions.create_session(view, own, begun),
                 new_change_context(self._context, name, ""),
             )
-        except (TemporarilyRefused, ChangeOutcomeUnknown):
+        except TemporarilyRefused, ChangeOutcomeUnknown:
             reading = sessions.new_session(name, "viewer", credential, request.source, begun.began_s)
             valid = valid_credentials(self._context.view, reading.began_s)
             for unneeded in sessions.sessions_to_delete(self._local_sessions, reading, valid):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, override
 
 import click
 from click.shell_completion import CompletionItem
@@ -11,7 +11,6 @@ from quorate.cli.session import Session
 from quorate.client.errors import CallFailed
 from quorate.model.base import Value
 from quorate.model.problems import Refused
-from quorate.runtime.overriding import override
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput, read
 from quorate.schema.names import NameList
@@ -48,7 +47,7 @@ class ObjectNameType(click.types.StringParamType):
         session = Session(as_json=False, endpoint=ctx.params.get("endpoint") or "")
         try:
             names = session.call(read(listing.path, NameList)()).all()
-        except (CallFailed, Refused):
+        except CallFailed, Refused:
             return []
         finally:
             session.close()

@@ -29,7 +29,7 @@ def prompt_for_lease(session: Session, changed: ChangeResponse) -> ChangeRespons
         echo(f"  {number}) {choice.words}", err=True)
     try:
         chosen = choices[prompt("Choose 1 or 2, or type 'later'", "").strip()]
-    except (KeyError, Refused):
+    except KeyError, Refused:
         return changed
     session.change(api.CHANGE_CLUSTER(body=PropertyChange(properties={"lease_ms": chosen.lease_ms})))
     echo(f"the cluster now has lease_ms={chosen.lease_ms}")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, override
 
 import click
 
@@ -18,7 +18,6 @@ from quorate.cli.session import Session, print_problem
 from quorate.cli.terminal import echo, replace_unencodable_characters
 from quorate.model.old_names import COMMANDS, OPTIONS
 from quorate.model.problems import Refused, error, warning
-from quorate.runtime.overriding import override
 
 HELP_SECTIONS = {
     "Every day": {
@@ -67,7 +66,7 @@ class LazyRootGroup(click.Group):
     """The root click group, which imports the module of a subcommand only when it is used."""
 
     @override
-    def main(self, args: Sequence[str] | None = None, *more: Any, **extra: Any) -> Any:  # noqa: ANN401 - as click has it
+    def main(self, args: Sequence[str] | None = None, *more: Any, **extra: Any) -> Any:
         """Run the command line. Report usage errors, and any other errors that the subcommand did not handle.
 
         With --json, errors are printed as JSON. After Ctrl+C, the exit status is 130.
@@ -85,7 +84,7 @@ class LazyRootGroup(click.Group):
             for line in help_text.format_message().splitlines():
                 echo(line, err=True)
             sys.exit(ExitStatus.REFUSED)
-        except (click.Abort, KeyboardInterrupt):
+        except click.Abort, KeyboardInterrupt:
             sys.exit(130)
         except Exception as failure:
             found = classify_exception(failure, own)

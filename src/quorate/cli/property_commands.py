@@ -6,13 +6,12 @@ These commands accept both `NAME=VALUE` and `--set NAME=VALUE`.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, override
 
 import click
 
 from quorate.cli.loading import load_command
 from quorate.model.old_names import OPTIONS
-from quorate.runtime.overriding import override
 
 
 class PropertyCommand(click.Command):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from typing import override
+
 import click
 
 from quorate.model.problems import Refused, error, quote_name
 from quorate.model.text.amounts import example_values_for_unit, format_amount, parse_amount
-from quorate.runtime.overriding import override
 
 
 class QuantityType(click.ParamType[float]):

@@ -9,7 +9,7 @@ import functools
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import Concatenate, NoReturn, ParamSpec, TypeVar
+from typing import Concatenate, NoReturn
 
 import click
 from click.core import ParameterSource
@@ -31,11 +31,6 @@ from quorate.output.page import Page
 from quorate.output.views import to_page
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import ChangeResponse
-
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
-V = TypeVar("V", bound="Value")
 
 DAEMON_RESTART_TIMEOUT_S = 20.0
 """How long to retry requests while the daemon of an upgraded node restarts."""
@@ -84,7 +79,7 @@ class Session:
             self.warns_if_outdated = False
             print_problem(replace(outdated, severity=Severity.WARNING))
 
-    def call(self, request: ApiRequest[V], *, timeout_s: float | None = None) -> V:
+    def call[V: Value](self, request: ApiRequest[V], *, timeout_s: float | None = None) -> V:
         """Send a request that has no dry run, and return the response."""
         return self.cluster.call(request, timeout_s=timeout_s)
 
@@ -102,7 +97,7 @@ class Session:
         refuse_options(condition, "preview", "reason", "wait", "timeout_s", *names)
         self.warns_if_outdated = True
 
-    def show(self, value: V, make_page: Callable[[V], Page] | None = None) -> None:
+    def show[V: Value](self, value: V, make_page: Callable[[V], Page] | None = None) -> None:
         """Print an API response as text or JSON. `make_page` overrides the default text format."""
         if self.as_json:
             self.print_json(value)
@@ -168,7 +163,7 @@ def print_problem(problem: Problem) -> None:
         echo(f"  → {remedy}", err=True)
 
 
-def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:
+def _run_with_error_handling[R](session: Session, function: Callable[[], R]) -> R:
     try:
         return function()
     except Exception as failure:
@@ -182,7 +177,7 @@ def _run_with_error_handling(session: Session, function: Callable[[], R]) -> R:
         session.close()
 
 
-def reject_empty(context: click.Context, parameter: click.Parameter, value: T) -> T:
+def reject_empty[T](context: click.Context, parameter: click.Parameter, value: T) -> T:
     """A click callback that rejects an empty option value, or one with only commas and spaces.
 
     Such a value usually comes from an unset shell variable, and must not be mistaken for an omitted option.
@@ -215,7 +210,7 @@ _TIMEOUT = click.option(
 )
 
 
-def read_only_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def read_only_command[**P](function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a read-only command: add `--json` and `--endpoint`, and pass it a `Session`."""
 
     @functools.wraps(function)
@@ -226,7 +221,7 @@ def read_only_command(function: Callable[Concatenate[Session, P], None]) -> Call
     return _JSON(_ENDPOINT(command))
 
 
-def modifying_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def modifying_command[**P](function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a modifying command: add `--dry-run`, `--wait` and other options, and pass it a `Session`."""
 
     @functools.wraps(function)
@@ -294,14 +289,14 @@ def get_selected_flag(**flags: bool) -> str:
     return first
 
 
-def require_argument(value: T | None, argument: str) -> T:
+def require_argument[T](value: T | None, argument: str) -> T:
     """Return the `value` of a conditionally required argument. Raise Refused if it is None."""
     if value is None:
         raise Refused([error("argument_missing", command=click.get_current_context().command_path, argument=argument)])
     return value
 
 
-def local_command(function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
+def local_command[**P](function: Callable[Concatenate[Session, P], None]) -> Callable[..., None]:
     """Decorate a command that needs no cluster connection: add `--json`, and pass it a `Session`."""
 
     @functools.wraps(function)

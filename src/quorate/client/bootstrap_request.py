@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import ssl
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.responses import Response, decode_response, raise_for_status
@@ -21,10 +21,8 @@ NODE_TLS_SERVER_NAME: Final = "localhost"
 MAX_RESPONSE_BYTES: Final = 4 << 20
 """The maximum size of the response to a joining machine. It contains the keys and the nodes of the cluster."""
 
-V = TypeVar("V", bound=Value)
 
-
-def post_without_retry(url: str, tls: ssl.SSLContext, request: ApiRequest[V], *, server_name: str = "") -> V:
+def post_without_retry[V: Value](url: str, tls: ssl.SSLContext, request: ApiRequest[V], *, server_name: str = "") -> V:
     """Send one POST request on a new connection, and return the response.
 
     The server's certificate must be valid for `server_name`, which defaults to the host of `url`. Raise Refused or

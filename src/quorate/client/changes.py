@@ -8,7 +8,7 @@ from typing import Final, TypedDict, Unpack
 
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed, NotFinished
-from quorate.client.modes import M, Methods, method
+from quorate.client.modes import Methods, Mode, method
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.api_operation import ApiRequest
@@ -36,7 +36,7 @@ class Options(TypedDict, total=False):
     """Return only when the change has taken effect, or after this many seconds. `response.outcome` says which."""
 
 
-class Pending(Methods[M]):
+class Pending[M: Mode](Methods[M]):
     """A change that the cluster has accepted, but that may not have taken effect yet."""
 
     def __init__(self, connection: Connection, request: ApiRequest[ChangeResponse], response: ChangeResponse) -> None:
@@ -75,7 +75,7 @@ class Pending(Methods[M]):
         return self.response
 
 
-class Subject(Methods[M]):
+class Subject[M: Mode](Methods[M]):
     """Base class of the methods for one subject, such as groups."""
 
     async def _change(self, request: ApiRequest[ChangeResponse], options: Options) -> Pending[M]:

@@ -20,15 +20,16 @@ from quorate.client.methods.nodes import Checks, FaultDomains, Nodes
 from quorate.client.methods.resources import Resources, ResourceTypes
 from quorate.client.methods.services import Services
 from quorate.client.methods.whole_cluster import WholeCluster
-from quorate.client.modes import Async, Blocking, M, method, run_blocking, stream_method
+from quorate.client.modes import Async, Blocking, Mode, method, run_blocking, stream_method
 from quorate.client.transports import BlockingTransport
+from quorate.model.base import Value
 from quorate.model.problems import Problem
-from quorate.schema.api_operation import ApiRequest, ResponseT_co
+from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import Event
 
 
-class _Client(Administration[M], WholeCluster[M], Services[M]):
+class _Client[M: Mode](Administration[M], WholeCluster[M], Services[M]):
     def __init__(self, connection: Connection) -> None:
         super().__init__(connection)
         self.groups = Groups[M](connection)
@@ -67,7 +68,9 @@ class _Client(Administration[M], WholeCluster[M], Services[M]):
         return self._connection.events(after, as_names(kinds), idle_s, reconnects=reconnects)
 
     @method
-    async def call(self, request: ApiRequest[ResponseT_co], *, timeout_s: float | None = None) -> ResponseT_co:
+    async def call[ResponseT: Value](
+        self, request: ApiRequest[ResponseT], *, timeout_s: float | None = None
+    ) -> ResponseT:
         """Send a request that you built with an operation of `quorate.schema.api`, and return the whole response.
 
         `timeout_s` replaces the operation's timeout, in seconds. For a change, use `change`, which can retry it.

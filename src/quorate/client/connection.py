@@ -13,7 +13,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable
 from contextlib import aclosing, asynccontextmanager
 from datetime import UTC, datetime
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.adapters.contexts import ClientContext, write_context
 from quorate.client.endpoints import Endpoint, context_endpoints, no_connection_problem
@@ -28,8 +28,6 @@ from quorate.schema.api_operation import RESPONSE_TIMEOUT_S, ApiRequest
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
-
-V = TypeVar("V", bound=Value)
 
 FIRST_RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for a node's first response, in seconds, if there is another node to try."""
@@ -143,7 +141,7 @@ class Connection:
         node = await self.open()
         return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(ULID_RANDOM_BYTES))
 
-    async def send(
+    async def send[V: Value](
         self, asked: ApiRequest[V], *, timeout_s: float | None = None, retry_for_s: float | None = None
     ) -> V:
         """Send a request, and return the decoded response. May raise Refused or CallFailed.
@@ -364,7 +362,7 @@ async def _renew_context(
             current = await _with_new_certificate(current, post)
         if current != context:
             write_context(directory, current)
-    except (CorruptData, OSError):
+    except CorruptData, OSError:
         return context
     return current
 

@@ -16,9 +16,9 @@ Each exception has `problems`: what is wrong, each with a code, a sentence and a
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import override
 
 from quorate.model.problems import Problem
-from quorate.runtime.overriding import override
 
 UNKNOWN_SERVER_KEY_MESSAGE = "the context does not know the key of the machine that responds"
 

@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor  # noqa: TID251 - a command without an event loop
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.bootstrap_request import NODE_TLS_SERVER_NAME, post_without_retry
@@ -24,12 +24,10 @@ from quorate.model.cluster.enrolment import JOIN_TOO_SOON_ERROR_CODE, EnrolmentR
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessJoinRequest, WitnessJoinResponse
 from quorate.runtime.connection_errors import connection_failure
-from quorate.runtime.tls_socket import TlsSocket
 from quorate.schema import internal_api
 from quorate.schema.api_operation import ApiRequest
 from quorate.wire.join_token import JoinToken
 
-V = TypeVar("V", bound=Value)
 RETRY_DELAY_S: Final = 1.0
 """The delay between attempts to join, in seconds, if this machine tried too soon after an eviction."""
 
@@ -56,7 +54,7 @@ class _OutsideValidityPeriod(OSError):
         self.problem = error("clock_outside_certificate", where="clock", now=now, begin=begin, end=end)
 
 
-def _send(token: JoinToken, request: ApiRequest[V]) -> V:
+def _send[V: Value](token: JoinToken, request: ApiRequest[V]) -> V:
     """Send the request to the first responding node among those listed in the join token.
 
     Nothing is sent if any listed node's CA differs from the token's. The CA may have been rotated after an eviction,
@@ -74,7 +72,6 @@ def _send(token: JoinToken, request: ApiRequest[V]) -> V:
             continue
         url = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.sslsocket_class = TlsSocket
         context.load_verify_locations(cadata=ca)
         try:
             return post_without_retry(url, context, request, server_name=NODE_TLS_SERVER_NAME)
@@ -101,11 +98,10 @@ def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
     The connection is not verified. Raise `_UnknownCa` if no certificate matches.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.sslsocket_class = TlsSocket
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     with socket.create_connection((host, port), timeout=CONNECT_TIMEOUT_S) as raw, context.wrap_socket(raw) as tls:
-        chain = _server_chain(tls)
+        chain = tls.get_unverified_chain()
     for certificate in chain:
         if hashlib.sha256(certificate).digest() == fingerprint:
             _require_valid_now((chain[0], certificate))
@@ -121,18 +117,6 @@ def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
     now = time.strftime(TIME_FORMAT, time.gmtime())
     if not max(begins) <= now <= min(ends):
         raise _OutsideValidityPeriod(now, max(begins), min(ends))
-
-
-def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
-    """Return all certificates that the server sent, in DER format.
-
-    `get_unverified_chain` is public from Python 3.13 on. Python 3.11 has it only on an internal object.
-    """
-    public = getattr(tls, "get_unverified_chain", None)
-    if public is not None:
-        return list(public())
-    inner = getattr(tls, "_sslobj")  # noqa: B009 - see above
-    return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in inner.get_unverified_chain()]
 
 
 def enroll_with_retry(

@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Iterable
+from typing import override
 
 from quorate.certificates import parse_certificate
 from quorate.client.errors import UNKNOWN_SERVER_KEY_MESSAGE
-from quorate.runtime.overriding import override
-from quorate.runtime.tls_socket import TlsSocket
 
 
-class _PinnedSocket(TlsSocket):
+class _PinnedSocket(ssl.SSLSocket):
     """Closes a connection to an unknown server before anything is sent."""
 
     @override

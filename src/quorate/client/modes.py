@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, Protocol, cast, overload
 
 from quorate.client.connection import Connection
 
@@ -21,50 +21,47 @@ class Async:
     """Marks the client whose methods are coroutines."""
 
 
-M = TypeVar("M", bound=Blocking | Async)
-P = ParamSpec("P")
-R = TypeVar("R")
-R_co = TypeVar("R_co", covariant=True)
+type Mode = Blocking | Async
 
 
-class Methods(Generic[M]):
+class Methods[M: Mode]:
     """Base class of the objects whose methods send requests."""
 
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
 
-class Method(Protocol[P, R_co]):
+class Method[**P, R](Protocol):
     """The type of a method that is blocking or a coroutine, depending on its object."""
 
     @overload
-    def __get__(self, instance: Methods[Blocking], owner: type, /) -> Callable[P, R_co]: ...
+    def __get__(self, instance: Methods[Blocking], owner: type, /) -> Callable[P, R]: ...
 
     @overload
-    def __get__(self, instance: Methods[Async], owner: type, /) -> Callable[P, Coroutine[Any, Any, R_co]]: ...
+    def __get__(self, instance: Methods[Async], owner: type, /) -> Callable[P, Coroutine[Any, Any, R]]: ...
 
 
-class StreamMethod(Protocol[P, R_co]):
+class StreamMethod[**P, R](Protocol):
     """The type of a method that is a generator or an asynchronous generator, depending on its object."""
 
     @overload
-    def __get__(self, instance: Methods[Blocking], owner: type, /) -> Callable[P, Generator[R_co]]: ...
+    def __get__(self, instance: Methods[Blocking], owner: type, /) -> Callable[P, Generator[R]]: ...
 
     @overload
-    def __get__(self, instance: Methods[Async], owner: type, /) -> Callable[P, AsyncGenerator[R_co]]: ...
+    def __get__(self, instance: Methods[Async], owner: type, /) -> Callable[P, AsyncGenerator[R]]: ...
 
 
-def method(function: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]]) -> Method[P, R]:
+def method[**P, R](function: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]]) -> Method[P, R]:
     """Make a coroutine method block if its object has a blocking connection."""
     return cast("Method[P, R]", _if_blocking(run_blocking, function))
 
 
-def stream_method(function: Callable[Concatenate[Any, P], AsyncGenerator[R]]) -> StreamMethod[P, R]:
+def stream_method[**P, R](function: Callable[Concatenate[Any, P], AsyncGenerator[R]]) -> StreamMethod[P, R]:
     """Make an asynchronous generator method an ordinary generator if its object has a blocking connection."""
     return cast("StreamMethod[P, R]", _if_blocking(_iterate_blocking, function))
 
 
-def _if_blocking(convert: Callable[[R], object], function: Callable[Concatenate[Any, P], R]) -> object:
+def _if_blocking[R, **P](convert: Callable[[R], object], function: Callable[Concatenate[Any, P], R]) -> object:
 
     @functools.wraps(function)
     def run(self: Methods[Any], /, *args: P.args, **kwargs: P.kwargs) -> object:
@@ -74,7 +71,7 @@ def _if_blocking(convert: Callable[[R], object], function: Callable[Concatenate[
     return run
 
 
-def run_blocking(work: Coroutine[Any, Any, R]) -> R:
+def run_blocking[R](work: Coroutine[Any, Any, R]) -> R:
     """Return the result of a coroutine that never suspends."""
     try:
         work.send(None)
@@ -84,7 +81,7 @@ def run_blocking(work: Coroutine[Any, Any, R]) -> R:
     raise RuntimeError("a coroutine of the client has suspended in a program without asyncio")
 
 
-def _iterate_blocking(items: AsyncGenerator[R]) -> Generator[R]:
+def _iterate_blocking[R](items: AsyncGenerator[R]) -> Generator[R]:
     async def next_item() -> R | None:
         return await anext(items, None)
 

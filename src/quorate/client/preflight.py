@@ -30,7 +30,7 @@ async def preflight_warnings(
     """
     try:
         answer = await connection.send(api.RUN_PREFLIGHT(body=request))
-    except (Refused, Unavailable, OutcomeUnknown):
+    except Refused, Unavailable, OutcomeUnknown:
         return ()
     for one in answer.checks if needs_address and not answer.unreachable else ():
         if one.code == "interface_exists" and not one.passed_on:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import CorruptData, Value, decode
 from quorate.model.problems import Refused, error
 from quorate.schema.problems import ProblemDocument
-
-V = TypeVar("V", bound=Value)
 
 
 class Response(NamedTuple):
@@ -19,7 +17,7 @@ class Response(NamedTuple):
     content: bytes
 
 
-def decode_response(response: Response, kind: type[V]) -> V:
+def decode_response[V: Value](response: Response, kind: type[V]) -> V:
     """Decode the body of a successful response. Raise Unavailable if it is malformed."""
     try:
         return decode(response.content, kind, "response")

@@ -13,7 +13,7 @@ import tarfile
 from collections.abc import Awaitable, Callable, Iterator
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.client.connection import Connection
 from quorate.client.errors import CallFailed
@@ -24,8 +24,6 @@ from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.objects import ClusterStatus
 from quorate.schema.support import LogRequest
-
-T = TypeVar("T")
 
 COLLECTED_OPERATIONS: Final[tuple[ApiOperation[NoInput, Value], ...]] = (
     api.SHOW_CLUSTER,
@@ -84,7 +82,7 @@ class SupportArchive(MutableState):
         self.files["timeline.txt"] = "".join(self._timeline()).encode()
         self.files["README.txt"] = self._readme(status).encode()
 
-    async def _try(self, what: str, work: Awaitable[T]) -> T | None:
+    async def _try[T](self, what: str, work: Awaitable[T]) -> T | None:
         try:
             return await work
         except (CallFailed, Refused) as problem:
@@ -175,7 +173,7 @@ def _parse_log_line(line: bytes) -> tuple[float, str] | None:
             return datetime.fromisoformat(stamp).timestamp(), words
         entry = json.loads(line)
         at = datetime.fromisoformat(entry.pop("timestamp")).timestamp()
-    except (ValueError, KeyError, AttributeError, TypeError):
+    except ValueError, KeyError, AttributeError, TypeError:
         return None
     event, detail = entry.pop("event", ""), entry.pop("detail", "")
     others = " ".join(f"{name}={value}" for name, value in entry.items() if name not in {"at_s", "level"})

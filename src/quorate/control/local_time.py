@@ -23,7 +23,7 @@ def load_time_zone(name: str) -> tzinfo | None:
     """Return the time zone with this name, or None (meaning the system's zone) if the name is empty or unknown."""
     try:
         return ZoneInfo(name) if name else None
-    except (ZoneInfoNotFoundError, ValueError):
+    except ZoneInfoNotFoundError, ValueError:
         return None
 
 

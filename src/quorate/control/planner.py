@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete, put, with_audit
 from quorate.control.execution.lookup import find_node
@@ -46,8 +46,6 @@ from quorate.model.records import Guard, Put, Write, unchanged_guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 
-S = TypeVar("S", bound=Value)
-A = TypeVar("A", bound=Value)
 _RULES: Final[tuple[Rules[Any], ...]] = (
     *(Rules(kind) for kind in KINDS),  # a kind needs no rules of its own
     *(CLUSTER_RULES, QUORUM_RULES, FAULT_DOMAIN_RULES, NODE_RULES, NETWORK_RULES, RESOURCE_TYPE_RULES, CHECK_RULES),
@@ -160,7 +158,7 @@ def _validate(made: Plan, step: Step) -> None:
     step.is_valid = not (has_errors(found) and has_errors(step.problems))
 
 
-def _record_problems(made: Plan, rules: Rules[S], before: S | None, after: S) -> list[Problem]:
+def _record_problems[S: Value](made: Plan, rules: Rules[S], before: S | None, after: S) -> list[Problem]:
     kind, is_renamed = rules.kind, before is None or name_of(before) != name_of(after)
     found = rules.name_problems(name_of(after)) if is_renamed and hasattr(after, "name") else []
     changed = changed_properties(before, after)
@@ -262,7 +260,7 @@ def _record_writes(made: Plan, step: Step) -> Iterator[Effect]:
         yield delete(old)
 
 
-def to_transaction(steps: Sequence[Step], result: A) -> Transaction[A]:
+def to_transaction[A: Value](steps: Sequence[Step], result: A) -> Transaction[A]:
     """Return one transaction with the guards and writes of all steps."""
     writes = {one.key: one for step in steps for one in step.writes}
     # One object can take over the name that another gives up.
@@ -305,7 +303,7 @@ def _is_side_effect(step: Step, subject: str) -> bool:
     return step.follows or not (step.before is None or is_subject)
 
 
-def change_object(
+def change_object[S: Value](
     view: ClusterView,
     before: S | None,
     after: S | None,
@@ -355,7 +353,7 @@ def rename_object(
     )
 
 
-def with_properties(
+def with_properties[S: Value](
     spec: S, given: Mapping[str, PropertyValue], problems: list[Problem], where: str = "properties"
 ) -> S:
     """Return the record with these properties set. None resets one. Add the invalid ones to `problems`."""
@@ -372,7 +370,7 @@ def describe_properties(spec: Value, given: Mapping[str, PropertyValue]) -> str:
     return ", ".join(f"{name}={value}" for name, value in sorted(values.items()))
 
 
-def restored_record(view: ClusterView, saved: S, change_context: ChangeContext) -> S | None:
+def restored_record[S: Value](view: ClusterView, saved: S, change_context: ChangeContext) -> S | None:
     """Return the record that brings back an object from the history or from a backup.
 
     Fields that only the cluster sets keep their present values, so no way back changes keys, votes or membership.

@@ -13,7 +13,7 @@ import signal
 import sys
 import time
 from pathlib import Path
-from typing import NoReturn
+from typing import NoReturn, override
 
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.session import print_problem
@@ -28,7 +28,6 @@ from quorate.lab.privileges import namespaces_unavailable_reason
 from quorate.lab.scenario import GROUP_NAME, group_processes, prepend_venv_to_path
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 
 NETWORK_OUTAGE_S = 10.0
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from typing import override
 
 from quorate.cli.terminal import echo
 from quorate.lab import failover_phases, outages
@@ -17,7 +18,6 @@ from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import GROUP_NAME, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
-from quorate.runtime.overriding import override
 
 OUTAGE_TOLERANCE_MS = 1000.0
 """How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""

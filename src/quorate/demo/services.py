@@ -21,7 +21,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.cli.terminal import echo
 from quorate.demo.run import OUTAGE_TOLERANCE_MS, Demo
@@ -32,7 +32,6 @@ from quorate.lab.probes.nfs_prober import LINE_FORMAT
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script
 
 REPOSITORY_ROOT: Final = Path(__file__).resolve().parents[3]

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from typing import override
+
 from quorate.demo.run import OUTAGE_TOLERANCE_MS, WebServerDemo
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 
 STORAGE_CLAIM_ALLOWANCE_MS = 600.0
 """Extra failover time, in ms, because a node must first claim the quorum storage and start its etcd member."""

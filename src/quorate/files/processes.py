@@ -53,7 +53,7 @@ def read_process(pid: int) -> Process | None:
     try:
         head, _, tail = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")
         status = dict(line.partition(b":")[::2] for line in Path(f"/proc/{pid}/status").read_bytes().split(b"\n"))
-    except (FileNotFoundError, ProcessLookupError, PermissionError):
+    except FileNotFoundError, ProcessLookupError, PermissionError:
         return None
     fields = tail.split()
     if fields[0] in b"ZX":

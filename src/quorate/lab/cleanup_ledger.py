@@ -137,7 +137,7 @@ def _process(entry: dict[str, object]) -> ProcessIdentity:
 def _state_and_start_time(pid: int) -> tuple[str, int] | None:
     try:
         fields = stat_fields(pid)
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return None
     return fields[0], int(fields[19])
 

@@ -30,7 +30,7 @@ def read_logs(directory: Path, since_s: float = 0.0) -> list[LogEntry]:
             try:
                 fields = json.loads(line)
                 at_s = float(fields["at_s"])
-            except (ValueError, KeyError, TypeError):
+            except ValueError, KeyError, TypeError:
                 continue
             if at_s >= since_s:
                 found.append(LogEntry(at_s, machine, str(fields.get("event", "")), fields))

@@ -14,7 +14,7 @@ import time
 import zlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters.process.proc import list_child_pids
 from quorate.files.lab_isolation import WEAK_ISOLATION_MARKER
@@ -23,7 +23,6 @@ from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import LOOPBACK_PREFIX_ENV_VAR, MACHINE_ENV_VAR, LabError, Machine
 from quorate.lab.privileges import can_use_pid_namespaces, namespaces_unavailable_reason
 from quorate.node.config.settings import Settings
-from quorate.runtime.overriding import override
 
 WEAK_ISOLATION_WARNING: Final = (
     "Weak isolation: this machine forbids PID namespaces, so a program could outlive its node. Only a lab allows this."

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.lab import cgroup, init_process, machine_disk, systemd_machine
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
@@ -29,7 +29,6 @@ from quorate.lab.plan import (
 )
 from quorate.lab.switch import Switch
 from quorate.runtime.command_lines import python_module_argv
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 _JOIN: Final = read_script(__file__, "join-cgroup")

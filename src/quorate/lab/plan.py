@@ -12,9 +12,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
-
-from quorate.runtime.overriding import override
+from typing import TYPE_CHECKING, Final, override
 
 if TYPE_CHECKING:
     from quorate.model.problems import Problem

@@ -11,11 +11,10 @@ import socketserver
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
-from quorate.runtime.overriding import override
 
 FENCE_AGENT_NAME: Final = "fence_lab"
 SOCKET_NAME: Final = "power-switch"

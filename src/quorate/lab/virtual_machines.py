@@ -14,7 +14,7 @@ import time
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters.contexts import ClientContext, safe_file_name, write_context
 from quorate.client.endpoints import DEFAULT_PORT
@@ -34,7 +34,6 @@ from quorate.lab.plan import (
     VirtualMachineSettings,
 )
 from quorate.model.base import decode, replace
-from quorate.runtime.overriding import override
 
 SSH_COMMAND_TIMEOUT_S: Final = 60.0
 """Timeout for each command that this module runs on a machine, in guest seconds."""

@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Mapping
 from functools import cache
 from types import GenericAlias, UnionType
-from typing import TYPE_CHECKING, Any, Final, TypeVar, Union, cast, dataclass_transform, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Final, Union, cast, dataclass_transform, get_args, get_origin
 
 import msgspec
 from msgspec import field as field  # noqa: PLC0414 - for the modules that define values
@@ -38,7 +38,6 @@ class MutableState(msgspec.Struct):
     """Base class of mutable structs that stay in one process."""
 
 
-T = TypeVar("T")
 set_frozen_field: Final = msgspec.structs.force_setattr
 """Sets a field of a frozen value. Only for `__post_init__`."""
 
@@ -56,7 +55,7 @@ if TYPE_CHECKING:
     from dataclasses import replace as replace  # noqa: PLC0414
 else:
 
-    def replace(value: T, /, **changes: object) -> T:
+    def replace[T](value: T, /, **changes: object) -> T:
         """Return a copy of a struct or dataclass with some fields changed."""
         try:  # checking the type first would double the time
             return msgspec.structs.replace(value, **changes)  # noqa: TID251
@@ -68,12 +67,12 @@ else:
         return dataclasses.replace(value, **changes)
 
 
-def with_fields(value: T, fields: Mapping[str, object]) -> T:
+def with_fields[T](value: T, fields: Mapping[str, object]) -> T:
     """Return a copy of a struct with some fields changed, whose names are known only at run time."""
     return cast("T", replace(cast("Any", value), **fields))
 
 
-def with_required_fields(kind: Callable[..., T], values: Mapping[str, object]) -> T:
+def with_required_fields[T](kind: Callable[..., T], values: Mapping[str, object]) -> T:
     """Return a struct whose required fields have these values. All other fields have their defaults."""
     return kind(**{one.name: values[one.name] for one in msgspec.structs.fields(cast("Any", kind)) if one.required})
 
@@ -140,7 +139,7 @@ _preparing: Final = threading.RLock()
 _prepared: Final[dict[object, object]] = {}
 
 
-def prepare_for_decoding(kind: type[T]) -> type[T]:
+def prepare_for_decoding[T](kind: type[T]) -> type[T]:
     """Have msgspec analyze `kind` under a lock, and return `kind`. Call this before decoding in threads.
 
     Otherwise msgspec analyzes a type on first use, and crashes the process if two threads do so at once.
@@ -156,7 +155,7 @@ def encode(value: object) -> bytes:
     return msgspec.json.encode(value)
 
 
-def decode(data: bytes, kind: type[T], where: str = "value") -> T:
+def decode[T](data: bytes, kind: type[T], where: str = "value") -> T:
     """Parse JSON as a value of type `kind`. Raise CorruptData if it is invalid."""
     try:
         return msgspec.json.decode(data, type=prepare_for_decoding(kind))

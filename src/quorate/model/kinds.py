@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import cache, partial
-from typing import Any, Final, Generic, Literal, TypeVar
+from typing import Any, Final, Literal
 
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, with_fields
@@ -38,7 +38,6 @@ from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.text.formatting import humanize_identifier
 
-S = TypeVar("S", bound=Value)
 Specs = Mapping[str, Value | None]
 """The records of objects, by their keys in the store. None stands for an object that does not exist."""
 Translation = Callable[["Reference", str], str | None]
@@ -65,7 +64,7 @@ class Reference(LocalValue):
             self.translated(spec, lambda target: found.setdefault(target, target))
         return list(found)
 
-    def translated(self, spec: S, translate: Callable[[str], str | None]) -> S:
+    def translated[S: Value](self, spec: S, translate: Callable[[str], str | None]) -> S:
         """Return the record with each target replaced by the result of `translate`, or removed if that is None."""
         value = getattr(spec, self.field)
         new = map_override_nodes(value, translate) if self.field == _PER_NODE else _translated(value, translate)
@@ -84,7 +83,7 @@ def _translated(value: Any, translate: Callable[[str], str | None]) -> Any:  # n
     return type(value)(translate(str(value)) or type(value)()) if value else value  # "" and 0 refer to nothing
 
 
-class Kind(LocalValue, Generic[S], eq=False):
+class Kind[S: Value](LocalValue, eq=False):
     """A kind of object that administrators configure."""
 
     name: KindName
@@ -248,7 +247,7 @@ def kind_of_key(key: str) -> Kind[Any] | None:
     return _BY_PREFIX.get(key[: key.find("/", len(keys.SPEC)) + 1] or key)
 
 
-def kind_of(spec: S) -> Kind[S]:
+def kind_of[S: Value](spec: S) -> Kind[S]:
     """Return the kind of an object."""
     return _BY_SPEC[type(spec)]
 

@@ -7,9 +7,7 @@ Stored records and network messages keep the old property names, so that 1.x nod
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final, TypeVar
-
-V = TypeVar("V")
+from typing import Final
 
 COMMANDS: Final = {
     "alert history": "alert list --history",
@@ -146,13 +144,13 @@ def current_property_name(owner: str, key: str) -> str:
     return _translate(PROPERTIES.get(owner, {}), key)
 
 
-def with_current_names(type_name: str, stored: Mapping[str, V]) -> Mapping[str, V]:
+def with_current_names[V](type_name: str, stored: Mapping[str, V]) -> Mapping[str, V]:
     """Return a resource's stored properties, with the deprecated 1.x names replaced by the current ones."""
     names = PROPERTIES.get(f"type {type_name}")
     return {_translate(names, key): value for key, value in stored.items()} if names else stored
 
 
-def with_stored_names(type_name: str, values: Mapping[str, V]) -> dict[str, V]:
+def with_stored_names[V](type_name: str, values: Mapping[str, V]) -> dict[str, V]:
     """Return a resource's properties under their 1.x names, which are still used in etcd and between nodes."""
     names = _STORED.get(f"type {type_name}")
     return {_translate(names, key): value for key, value in values.items()} if names else dict(values)

@@ -11,14 +11,11 @@ import enum
 import heapq
 import reprlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Final, TypeVar
+from typing import Final, override
 
 from quorate.model.base import Value
 from quorate.model.old_names import current_property_name
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.overriding import override
-
-T = TypeVar("T")
 
 MAX_REPORTED_PROBLEMS: Final = 10
 """Maximum number of problems of one kind in a response."""
@@ -123,7 +120,7 @@ def suggest_name(name: str, known: Iterable[str]) -> str:
     return folded[near[0]] if near else ""
 
 
-def build_capped_problems(
+def build_capped_problems[T](
     found: Sequence[T], problem: Callable[[T], Problem], max_problems: int = MAX_REPORTED_PROBLEMS
 ) -> list[Problem]:
     """Call `problem` on the first `max_problems` entries of `found`. One more error counts the rest."""

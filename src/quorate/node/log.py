@@ -14,11 +14,10 @@ import logging
 import sys
 from collections.abc import Callable
 from datetime import UTC, datetime
-from typing import Final
+from typing import Final, override
 
 from quorate.model.text.log_rate_limit import LogRateLimiter
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
 

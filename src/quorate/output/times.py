@@ -19,7 +19,7 @@ class DisplayClock:
     def __init__(self, now: dt.datetime, time_zone: str) -> None:
         try:
             self._zone: dt.tzinfo | None = zoneinfo.ZoneInfo(time_zone) if time_zone else None
-        except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+        except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError:
             self._zone = None
         self.now = now.astimezone(self._zone)
 
@@ -28,7 +28,7 @@ class DisplayClock:
         try:
             found = dt.datetime.fromisoformat(text)
             return (found if found.tzinfo else found.replace(tzinfo=self._zone)).timestamp()
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             return 0.0
 
     def date_and_time(self) -> str:

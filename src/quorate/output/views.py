@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem
@@ -58,8 +58,6 @@ from quorate.schema.resource_types import TypeCheckResult, TypeList, TypeView
 from quorate.schema.resources import JobRunList
 from quorate.schema.tokens import NewTokenResponse, TokenList
 from quorate.schema.users import SessionList, UserList
-
-V = TypeVar("V", bound=Value)
 
 
 class UnsupportedView(TypeError):
@@ -457,7 +455,7 @@ def _set_ready_condition(one: GroupSetView) -> str:
     return f"{words}; all other groups wait for this set" if one.is_global else words
 
 
-def _entry(kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callable[[Any], Page]]:
+def _entry[V: Value](kind: type[V], page: Callable[[V], Page]) -> dict[type[Value], Callable[[Any], Page]]:
     """Return `{kind: page}`. The signature makes mypy check that the function `page` accepts a `kind`."""
     return {kind: page}
 

@@ -11,13 +11,13 @@ import contextlib
 import os
 import sys
 from pathlib import Path
+from typing import override
 
 from quorate.adapters.process.capabilities import UNNEEDED_CAPABILITIES
 from quorate.adapters.process.syscalls import drop_capabilities
 from quorate.resource_host.runner import ResourceHostRunner
 from quorate.resource_host.settings import HostSettings
 from quorate.runtime.clock import unfrozen_time_s
-from quorate.runtime.overriding import override
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
 

@@ -12,7 +12,7 @@ import os
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final, NoReturn, TypeVar
+from typing import Final, NoReturn, override
 
 from quorate.adapters.disk_ids import is_volume_group_name, read_physical_volumes
 from quorate.adapters.file_systems import device_number
@@ -30,7 +30,6 @@ from quorate.resource_host.facilities.mounts import resolve_mount_source
 from quorate.resource_host.facilities.units import SystemdUnitManager
 from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.resources import UnknownType, find_type
-from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Processes
 from quorate.sdk.memory import (
     MemoryAuthority,
@@ -44,7 +43,6 @@ from quorate.sdk.memory import (
 )
 from quorate.sdk.mounts import DeviceMissing
 
-T = TypeVar("T")
 MAX_REPORTED_CHECKS: Final = 20
 MAX_CHECK_MESSAGE_LENGTH: Final = 300
 
@@ -97,7 +95,7 @@ async def _block_device(name: str) -> int | None:
     try:
         number = device_number(await resolve_mount_source(name))
         return multipath_device_of(number)
-    except (DeviceMissing, OSError):
+    except DeviceMissing, OSError:
         return None
 
 
@@ -144,7 +142,7 @@ def _truncate_check(check: NodeCheck) -> NodeCheck:
     return replace(check, words=_truncate(check.words), reason=_truncate(check.reason))
 
 
-def serve_one_request(kind: type[T], respond: Callable[[T], object]) -> NoReturn:
+def serve_one_request[T](kind: type[T], respond: Callable[[T], object]) -> NoReturn:
     """Read a request from stdin, and print the response.
 
     Anything that `respond` prints is discarded. The process then exits, even if threads are left running.

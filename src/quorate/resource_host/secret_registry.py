@@ -8,19 +8,15 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Sequence
+from collections.abc import Buffer, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, assert_never
+from typing import Any, Final, assert_never, override
 
 from quorate.model.base import replace
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.replication import PROGRAM_OUTPUT_FIELDS
 from quorate.model.security.secret_mask import SecretMask
-from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
-
-if TYPE_CHECKING:
-    from typing_extensions import Buffer
 
 MAX_MASKED_VALUES_PER_SECRET: Final = 4
 """How many values of one property are masked. A program can still be using a previous value."""

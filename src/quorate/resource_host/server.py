@@ -5,8 +5,6 @@ daemon violates the protocol, or if the write buffer exceeds `MAX_WRITE_BUFFER_B
 states again.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
@@ -14,9 +12,8 @@ import os
 import socket
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
-from quorate.runtime.overriding import override
 from quorate.wire.host_channel import (
     BadFrame,
     InventoryReport,

@@ -8,13 +8,10 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import Final, TypeVar
+from typing import Final, override
 
 from quorate.model.text.formatting import without_error_codes
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
-
-ResultT = TypeVar("ResultT")
 
 MAX_REPORTED_TEXT_LENGTH: Final = 100_000
 """The maximum length of a text from a resource type. It is truncated further after its secrets are masked."""
@@ -31,7 +28,7 @@ class WrappedBaseException(Exception):
         return repr(self.__cause__)
 
 
-async def call_type_method(call: Callable[[], Awaitable[ResultT]]) -> ResultT:
+async def call_type_method[ResultT](call: Callable[[], Awaitable[ResultT]]) -> ResultT:
     """Call a method of a resource type, wrapping SystemExit and similar exceptions in WrappedBaseException.
 
     CancelledError is wrapped as well, unless the current task is really being canceled.

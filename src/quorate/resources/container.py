@@ -13,7 +13,7 @@ import resource
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -34,7 +34,6 @@ from quorate.resources.shared_properties import (
     number_property,
     process_limit_properties,
 )
-from quorate.runtime.overriding import override
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program

@@ -10,7 +10,7 @@ from __future__ import annotations
 import shlex
 import signal
 from collections.abc import Coroutine
-from typing import ClassVar, Final, Literal
+from typing import ClassVar, Final, Literal, override
 
 import msgspec
 
@@ -29,7 +29,6 @@ from quorate.resources.shared_properties import (
     process_limit_properties,
 )
 from quorate.resources.stray_process import find_unmanaged_process
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import first_completed
 from quorate.sdk.facilities import CannotLimit, CannotStart, Program, ProgramEnd, RunningProgram
 from quorate.sdk.files import SmallFile
@@ -212,7 +211,7 @@ class GenericApplication(ResourceType):
         )
 
     @override
-    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:  # noqa: ARG002
+    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:
         """Check that this node has the program, its user and its working directory."""
         directory = self.read_settings(Settings).working_directory
         return *await self.check_node(), check_file("working_directory", directory or "/")

@@ -10,7 +10,7 @@ known to have stopped cleanly.
 from __future__ import annotations
 
 import contextlib
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -22,7 +22,6 @@ from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property
-from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 

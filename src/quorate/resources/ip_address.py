@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -27,7 +27,6 @@ from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.model.resources.subnets import describe_reserved_address
 from quorate.resources.readiness import unknown_before_dependencies
 from quorate.resources.shared_properties import duration_property
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, FacilityError, NoInterface, ServiceAddress
 from quorate.sdk.resource_type import (

@@ -55,7 +55,7 @@ def schedule_problem(schedule: str, time_zone: str) -> str:
         return f"{schedule!r} is not a schedule: {str(problem).lower()}. {_SYNTAX_HINT}"
     except StopIteration:
         return f"the schedule {schedule!r} never comes. {_SYNTAX_HINT}"
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+    except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError:
         return f"this node does not know the time zone {time_zone!r}. Give a name such as Europe/Berlin or UTC"
     return ""
 

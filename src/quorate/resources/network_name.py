@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 from functools import partial
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -25,7 +25,6 @@ from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_tool
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
@@ -167,7 +166,7 @@ class NetworkName(ResourceType):
     """The sandbox in which `nsupdate` is currently running."""
 
     @override
-    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:  # noqa: ARG002
+    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:
         """Check that `nsupdate` is installed."""
         return (replace(check_tool("nsupdate", "bind9-dnsutils"), file=""),)
 

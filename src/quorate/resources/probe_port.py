@@ -7,7 +7,7 @@ serves the port, and Quorate always kills that process instead of freezing it.
 from __future__ import annotations
 
 import sys
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
@@ -15,7 +15,6 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources import probe_server
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker, request_error
-from quorate.runtime.overriding import override
 from quorate.sdk.facilities import Program
 from quorate.sdk.resource_type import ResourceFailed
 

@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import contextlib
 import os
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.files.executed_files import INTERPRETER_PATTERN, WRAPPER_PROGRAMS
 from quorate.files.listening import process_ids
 from quorate.files.processes import Process, is_managed, read_process
 from quorate.model.text.formatting import printable_text
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import shlex
 from datetime import UTC, datetime
-from typing import ClassVar, Final, Literal
+from typing import ClassVar, Final, Literal, override
 
 import msgspec
 
@@ -25,7 +25,6 @@ from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, 
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property, number_property
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType

@@ -170,7 +170,7 @@ def qemu_process(domain: str, directory: Path = LIBVIRT_RUN_DIRECTORY) -> Proces
         if not is_older and process.user not in user_ids(QEMU_USERS):
             return None
         return process if any(word.partition(",")[0] == f"guest={domain}" for word in process.arguments()) else None
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
 
 

@@ -40,7 +40,7 @@ def find_unmanaged_process(
     try:
         pid = int(content.split()[0])
         found = OutsideProcess(pid, _name(arguments[0]))
-    except (OSError, ValueError, IndexError, OverflowError):
+    except OSError, ValueError, IndexError, OverflowError:
         return None
     with contextlib.ExitStack() as unless_returned:
         unless_returned.callback(found.close)
@@ -64,7 +64,7 @@ def find_unmanaged_process(
 def _belongs_to(pid: int, user: str) -> bool:
     try:
         return Path(f"/proc/{pid}").stat().st_uid == pwd.getpwnam(user).pw_uid
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return False
 
 

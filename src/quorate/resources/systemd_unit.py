@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import functools
 import re
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest, TypeCharacteristic
@@ -20,7 +20,6 @@ from quorate.model.resources.units import (
     unit_name_of_type,
 )
 from quorate.resources.progress import wait_with_progress
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, Json, ResourceFailed, ResourceType
 from quorate.sdk.units import UnitFailed, UnitMissing
 

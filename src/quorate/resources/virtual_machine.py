@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 from xml.etree import ElementTree as ET
 
 import msgspec
@@ -31,7 +31,6 @@ from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.resources.readiness import unknown_before_dependencies
 from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process, virsh_argument
 from quorate.resources.shared_properties import number_property
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, ResourceFailed, ResourceType
@@ -312,14 +311,14 @@ class VirtualMachine(ResourceType):
 def _domain_name_in(definition: str) -> str:
     try:
         return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
-    except (OSError, ET.ParseError, ValueError, LookupError):
+    except OSError, ET.ParseError, ValueError, LookupError:
         return ""
 
 
 def _disks_in(definition: str) -> list[str]:
     try:
         sources = ET.parse(definition).iterfind("devices/disk/source")  # noqa: S314 - only root can change this file
-    except (OSError, ET.ParseError, ValueError, LookupError):
+    except OSError, ET.ParseError, ValueError, LookupError:
         return []
     return [path for one in sources if (path := one.get("file") or one.get("dev")) and not one.get("startupPolicy")]
 

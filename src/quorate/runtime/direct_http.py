@@ -10,9 +10,9 @@ import io
 import select
 import socket
 import ssl
-from collections.abc import Iterator
+from collections.abc import Buffer, Iterator
 from http.client import HTTPConnection, HTTPException, HTTPResponse, RemoteDisconnected
-from typing import TYPE_CHECKING, Final, cast
+from typing import Final, cast, override
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
@@ -24,11 +24,6 @@ from quorate.runtime.http_requests import (
     no_response,
     should_read_more,
 )
-from quorate.runtime.overriding import override
-from quorate.runtime.tls_socket import patch_socket_leak
-
-if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer
 
 READ_CHUNK_BYTES: Final = 1 << 16
 
@@ -45,7 +40,7 @@ class _Reader(io.RawIOBase):
         return True
 
     @override
-    def readinto(self, buffer: WriteableBuffer, /) -> int:
+    def readinto(self, buffer: Buffer, /) -> int:
         if (left_s := min(self._read_timeout_s, self._deadline_s - boot_time_s())) <= 0:
             raise TimeoutError("timed out")
         self._connection.settimeout(left_s)
@@ -126,7 +121,7 @@ class DirectHttpClient:
                 if url.scheme == "https":
                     assert self._tls is not None
                     name = request.server_name or url.hostname
-                    connection = patch_socket_leak(self._tls).wrap_socket(connection, server_hostname=name)
+                    connection = self._tls.wrap_socket(connection, server_hostname=name)
             failing.pop_all()
         return connection
 

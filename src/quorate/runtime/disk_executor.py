@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from quorate.runtime.threads import start_thread
-
-T = TypeVar("T")
 
 
 class DiskNotResponding(Exception):
@@ -31,14 +29,14 @@ class DiskExecutor:
         self._timeout_s = timeout_s
         self._busy: asyncio.Future[Any] | None = None
 
-    async def run(self, work: Callable[[], T]) -> T:
+    async def run[T](self, work: Callable[[], T]) -> T:
         """Run `work` in the thread and return the result. Raises DiskNotResponding, or whatever `work` raises."""
         while self._busy is not None and not self._busy.done():
             if not self._wait_s or not (await asyncio.wait({self._busy}, timeout=self._wait_s))[0]:
                 raise DiskNotResponding(f"{self._name} does not respond")
         self._busy = done = start_thread(work, self._name, daemon=True)
         try:
-            async with asyncio.timeout(self._timeout_s):  # `wait_for` of Python 3.11 can hide a cancellation
+            async with asyncio.timeout(self._timeout_s):
                 return await asyncio.shield(done)
         except TimeoutError as late:
             raise DiskNotResponding(f"{self._name} has not responded for {self._timeout_s:g} s") from late

@@ -24,10 +24,8 @@ from quorate.runtime.http_requests import (
     no_response,
     should_read_more,
 )
-from quorate.runtime.tls_socket import patch_socket_leak
 
-# httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
-# fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
+# httpx2 would import this at the first request, in the event loop.
 importlib.import_module("httpcore2")
 
 _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
@@ -95,7 +93,7 @@ class BlockingHttpClient:
     """A synchronous HTTP client that supports proxies. Call `close` after use."""
 
     def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
-        tls = patch_socket_leak(httpx2.create_ssl_context(tls, trust_env=False))
+        tls = httpx2.create_ssl_context(tls, trust_env=False)
         limits = httpx2.Limits(keepalive_expiry=KEEPALIVE_TIMEOUT_S)
         pool = httpx2.HTTPTransport(tls, trust_env=False, limits=limits, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)

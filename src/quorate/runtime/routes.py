@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+from typing import override
 from urllib.parse import unquote
 
 from starlette import routing
 from starlette.types import Scope
-
-from quorate.runtime.overriding import override
 
 
 class Route(routing.Route):

@@ -10,11 +10,9 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorate.runtime.clock import boot_time_s
-
-T = TypeVar("T")
 
 MIN_RESTART_BACKOFF_S: Final = 0.25
 MAX_RESTART_BACKOFF_S: Final = 30.0
@@ -26,7 +24,7 @@ _running: Final = set[asyncio.Task[Any]]()
 """Strong references to running tasks. The event loop keeps only weak ones."""
 
 
-def start_task(
+def start_task[T](
     work: Coroutine[Any, Any, T], name: str, *, raises: type[Exception] | tuple[type[Exception], ...] = ()
 ) -> asyncio.Task[T]:
     """Run `work` in a new task, without restarts. The caller must cancel the task when it is no longer needed.
@@ -50,7 +48,7 @@ def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asynci
     return start_task(Supervisor().run(name, work), name)
 
 
-async def first_completed(*coroutines: Coroutine[Any, Any, T]) -> T:
+async def first_completed[T](*coroutines: Coroutine[Any, Any, T]) -> T:
     """Run coroutines concurrently, and return the first result or raise the first error. Cancel the rest."""
     tasks = [start_task(work, "one of several", raises=Exception) for work in coroutines]
     try:

@@ -18,10 +18,7 @@ import types
 from collections.abc import Callable, Coroutine, Generator, Iterator
 from contextvars import ContextVar, copy_context
 from functools import partial
-from typing import Any, Final, ParamSpec, TypeVar, cast
-
-T = TypeVar("T")
-P = ParamSpec("P")
+from typing import Any, Final, cast
 
 
 class ThreadCancelled(BaseException):
@@ -50,7 +47,7 @@ cpu_time_callback: Final = ContextVar[Callable[[float], None] | None]("CPU accou
 
 
 @types.coroutine
-def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
+def with_cpu_accounting[T](work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
     """Await `work`, and call `charge` with the CPU seconds that each step between two awaits has used."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
@@ -78,7 +75,7 @@ def use_thread_limiter(pool: ThreadLimiter | None) -> Iterator[None]:
         _pool.reset(previous)
 
 
-async def in_thread(work: Callable[P, T], /, *arguments: P.args, **kwargs: P.kwargs) -> T:
+async def in_thread[**P, T](work: Callable[P, T], /, *arguments: P.args, **kwargs: P.kwargs) -> T:
     """Run `work` in a thread, within the current task's thread limit. Return its result, or raise its exception."""
     abandoned = threading.Event()
     with contextlib.ExitStack() as slots:
@@ -109,7 +106,7 @@ def raise_if_cancelled() -> None:
         raise ThreadCancelled
 
 
-def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
+def start_thread[T](work: Callable[[], T], name: str = "", *, daemon: bool = False) -> asyncio.Future[T]:
     """Run `work` in a new thread, ignoring all thread limits. A `daemon` thread does not delay process exit."""
     loop, charge = asyncio.get_running_loop(), cpu_time_callback.get()
     done: asyncio.Future[T] = loop.create_future()
@@ -129,7 +126,7 @@ def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False)
     return done
 
 
-def start_blocking_call(work: Callable[[], T], name: str) -> concurrent.futures.Future[T]:
+def start_blocking_call[T](work: Callable[[], T], name: str) -> concurrent.futures.Future[T]:
     """Run `work` in a daemon thread, for a caller without an event loop that may stop waiting for it."""
     done: concurrent.futures.Future[T] = concurrent.futures.Future()
 

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final, Generic, Literal, TypedDict, TypeVar, Unpack, overload
+from typing import Any, Final, Literal, TypedDict, Unpack, overload
 from urllib.parse import quote
 
 from quorate.model.base import LocalValue, Value, encode, replace, to_builtins_with_defaults
 from quorate.model.security.users import Role
 from quorate.schema.changes import ChangeRequest, ChangeResponse
 
-BodyT = TypeVar("BodyT", bound=Value)
-ResponseT_co = TypeVar("ResponseT_co", bound=Value, covariant=True)
 Method = Literal["GET", "POST", "PUT", "PATCH", "DELETE"]
 
 RESPONSE_TIMEOUT_S: Final = 20.0
@@ -76,7 +74,7 @@ class Query(TypedDict, total=False):
     without: str
 
 
-class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
+class ApiOperation[BodyT: Value, ResponseT: Value](LocalValue):
     """One operation of the REST API. Call it to build a request: `MOVE_GROUP("web", body=MoveRequest(to="n2"))`."""
 
     method: Method
@@ -85,7 +83,7 @@ class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
     role: Role
     """The lowest role that may send the request."""
     body_type: type[BodyT]
-    response_type: type[ResponseT_co]
+    response_type: type[ResponseT]
     query: tuple[str, ...] = ()
     """The names of the query parameters."""
     runs_on_named_node: bool = False
@@ -95,23 +93,23 @@ class ApiOperation(LocalValue, Generic[BodyT, ResponseT_co]):
 
     @overload
     def __call__(
-        self: ApiOperation[NoInput, ResponseT_co], name: str = "", /, **query: Unpack[Query]
-    ) -> ApiRequest[ResponseT_co]: ...
+        self: ApiOperation[NoInput, ResponseT], name: str = "", /, **query: Unpack[Query]
+    ) -> ApiRequest[ResponseT]: ...
 
     @overload
-    def __call__(self, name: str = "", /, *, body: BodyT, **query: Unpack[Query]) -> ApiRequest[ResponseT_co]: ...
+    def __call__(self, name: str = "", /, *, body: BodyT, **query: Unpack[Query]) -> ApiRequest[ResponseT]: ...
 
     def __call__(
         self, name: str = "", /, *, body: BodyT | None = None, **query: Unpack[Query]
-    ) -> ApiRequest[ResponseT_co]:
+    ) -> ApiRequest[ResponseT]:
         """Build a request. `name` is the name or id of the object, if the path has one."""
         return ApiRequest(self, name, body).with_query(**query)
 
 
-class ApiRequest(LocalValue, Generic[ResponseT_co]):
+class ApiRequest[ResponseT: Value](LocalValue):
     """One request for an operation. Its type parameter is the type of the response."""
 
-    operation: ApiOperation[Any, ResponseT_co]
+    operation: ApiOperation[Any, ResponseT]
     name: str = ""
     body: Value | Mapping[str, object] | None = None
     """A mapping is for JSON that a user wrote, which only the cluster validates."""
@@ -127,7 +125,7 @@ class ApiRequest(LocalValue, Generic[ResponseT_co]):
         """The body as JSON, or None if the operation takes none."""
         return None if self.body is None else encode(self.body)
 
-    def with_query(self, **query: Unpack[Query]) -> ApiRequest[ResponseT_co]:
+    def with_query(self, **query: Unpack[Query]) -> ApiRequest[ResponseT]:
         """Return the request with more query parameters."""
         given = {
             name: "true" if value is True else str(value)
@@ -144,19 +142,19 @@ class ApiRequest(LocalValue, Generic[ResponseT_co]):
         return ChangeRequest(method=self.operation.method, path=self.path, body=body)
 
 
-def read(
+def read[ResponseT: Value](
     path: str,
-    response_type: type[ResponseT_co],
+    response_type: type[ResponseT],
     *query: str,
     role: Role = Role.VIEWER,
     runs_on_named_node: bool = False,
     timeout_s: float = RESPONSE_TIMEOUT_S,
-) -> ApiOperation[NoInput, ResponseT_co]:
+) -> ApiOperation[NoInput, ResponseT]:
     """Declare an operation that only reads. A client retries it on any node."""
     return ApiOperation("GET", path, role, NoInput, response_type, query, runs_on_named_node, timeout_s)
 
 
-def change(
+def change[BodyT: Value](
     method: Method, path: str, role: Role, body_type: type[BodyT], *query: str, runs_on_named_node: bool = False
 ) -> ApiOperation[BodyT, ChangeResponse]:
     """Declare an operation that changes the cluster. It has a dry run, and a client can wait for its effect."""
@@ -166,14 +164,14 @@ def change(
     return ApiOperation(method, path, role, body_type, ChangeResponse, (*common, *query), runs_on_named_node, timeout_s)
 
 
-def post(
+def post[BodyT: Value, ResponseT: Value](
     path: str,
     role: Role,
     body_type: type[BodyT],
-    response_type: type[ResponseT_co],
+    response_type: type[ResponseT],
     *query: str,
     runs_on_named_node: bool = False,
     timeout_s: float = RESPONSE_TIMEOUT_S,
-) -> ApiOperation[BodyT, ResponseT_co]:
+) -> ApiOperation[BodyT, ResponseT]:
     """Declare any other operation, such as the creation of a token. A client never retries it."""
     return ApiOperation("POST", path, role, body_type, response_type, query, runs_on_named_node, timeout_s)

@@ -7,13 +7,11 @@ symlinks are rejected (`files.paths`), and the file is read in a separate thread
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.files.paths import read_head
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere
-
-T = TypeVar("T")
 
 READ_TIMEOUT_S: Final = 2.0
 
@@ -26,7 +24,7 @@ class SmallFile:
         self._name = name
         self._disk = DiskExecutor("its disk", READ_TIMEOUT_S)
 
-    async def read(self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
+    async def read[T](self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
         """Read up to `limit_bytes` of the file, and return `parse(content)`.
 
         A missing file counts as empty. `parse` runs in the I/O thread, so it may read other files. Raise
@@ -36,7 +34,7 @@ class SmallFile:
         def work() -> T:
             try:
                 content = read_head(path, limit_bytes)
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 content = b""
             return parse(content)
 

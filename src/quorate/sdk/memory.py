@@ -3,16 +3,16 @@
 The fakes only record requests. A `World` configures them to refuse a request, hang, or report an address as in use.
 """
 
-# ruff: noqa: ARG002, D102 - what replaces a method is documented where the method is declared, and takes what it takes
+# ruff: noqa: D102 - what replaces a method is documented where the method is declared, and takes what it takes
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import override
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.runtime.overriding import override
 from quorate.sdk.authority import Authority, Credentials
 from quorate.sdk.facilities import (
     SHORT_FAULT_MS,

@@ -26,7 +26,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import ClassVar, Final, Literal, Protocol, TypeVar
+from typing import ClassVar, Final, Literal, Protocol
 
 import msgspec
 
@@ -46,8 +46,6 @@ LogLevel = Literal["debug", "info", "warning", "error"]
 Failure = Literal["general", "embedded", "network_loss", "transient"]
 
 _CHECKS_WHILE_RUNNING: Final = frozenset({"program_installed", "user_exists", "unit_exists", "unit_usable"})
-
-Settings = TypeVar("Settings", bound=msgspec.Struct)
 
 
 class ResourceProblem(Exception):
@@ -257,7 +255,7 @@ class ResourceType(ABC):
     def __init__(self, context: Context) -> None:
         self.context = context
 
-    def read_settings(self, kind: type[Settings]) -> Settings:
+    def read_settings[Settings: msgspec.Struct](self, kind: type[Settings]) -> Settings:
         """Return the properties as a typed value.
 
         Call `read_settings` in `open`, and again in `online`, because the properties can have changed.

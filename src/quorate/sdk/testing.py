@@ -26,7 +26,7 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cache
-from typing import Final, NoReturn, TypeVar
+from typing import Final, NoReturn
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_manifest, resolve_properties, secret_values
@@ -39,8 +39,6 @@ CHECK_TIMEOUT_S: Final = 10.0
 """The timeout for the calls of one check. The in-memory facilities respond instantly."""
 BLOCKING_TIMEOUT_S: Final = CHECK_TIMEOUT_S + 2.0
 """The time after which code that blocks the event loop is interrupted."""
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,7 +231,7 @@ def abort_if_blocked(limit_s: float) -> Iterator[None]:
         signal.signal(signal.SIGALRM, previous)
 
 
-async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
+async def _with_timeout[T](rule: str, calls: str, work: Awaitable[T]) -> T:
     try:
         with abort_if_blocked(BLOCKING_TIMEOUT_S):
             async with asyncio.timeout(CHECK_TIMEOUT_S):

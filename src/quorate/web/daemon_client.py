@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable
 from pathlib import Path
 from types import TracebackType
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from quorate.model.base import Value, decode
 from quorate.model.problems import Problem, error
@@ -32,7 +32,6 @@ IDLE_CONNECTION_TIMEOUT_S: Final = 2.0
 """An idle connection is not reused after this time, because the daemon will soon close it."""
 MAX_RESPONSE_BYTES: Final = 64 << 20
 DAEMON_URL: Final = "http://service"
-V = TypeVar("V", bound=Value)
 
 
 class RequestFailed(Exception):
@@ -59,7 +58,7 @@ class DaemonClient:
     ) -> None:
         await self._http.aclose()
 
-    async def read(self, session: str, request: ApiRequest[V]) -> V:
+    async def read[V: Value](self, session: str, request: ApiRequest[V]) -> V:
         """Send a request that changes nothing, and return the response. May raise RequestFailed."""
         return decode(await self._send(session, request), request.operation.response_type, "response")
 
@@ -70,7 +69,7 @@ class DaemonClient:
         """
         return await history_or_empty(self.read(session, api.LIST_HISTORY(limit=limit, object=about)))
 
-    async def change(self, session: str, request: ApiRequest[V]) -> V:
+    async def change[V: Value](self, session: str, request: ApiRequest[V]) -> V:
         """Send a request that modifies the cluster, or previews the modification. May raise RequestFailed."""
         response = await self._send(session, request, changes="preview" not in request.query)
         return decode(response, request.operation.response_type, "response")
@@ -132,7 +131,7 @@ async def history_or_empty(changes: Awaitable[PastChanges]) -> PastChanges:
     return await response_or_none(changes) or PastChanges(changes=(), total=0)
 
 
-async def response_or_none(view: Awaitable[V]) -> V | None:
+async def response_or_none[V: Value](view: Awaitable[V]) -> V | None:
     """Await an API request. Return None on a timeout or server error, e.g. if this node has no quorum.
 
     Raises RequestFailed for client errors, such as missing permissions.

@@ -9,12 +9,11 @@ from __future__ import annotations
 import asyncio
 import sys
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from uvicorn import Config, Server
 
 from quorate.adapters.http_connection import RequestTimeoutProtocol
-from quorate.runtime.overriding import override
 from quorate.web.app import Console
 from quorate.web.daemon_client import DaemonClient
 from quorate.wire.console_connection import parse_browser_address

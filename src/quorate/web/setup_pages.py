@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TypeVar
 from urllib.parse import quote
 
 from starlette.requests import Request
@@ -16,8 +15,6 @@ from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.pages.settings import setting_row, setting_sections
 from quorate.web.renderer import Renderer
-
-V = TypeVar("V", bound=Value)
 
 
 class SetupPages:
@@ -62,7 +59,7 @@ class SetupPages:
         )
         return self._renderer.show("fencing.html", session, summary, "settings", content=found)
 
-    async def _if_allowed(self, session: str, request: ApiRequest[V]) -> V | None:
+    async def _if_allowed[V: Value](self, session: str, request: ApiRequest[V]) -> V | None:
         try:
             return await self._daemon.read(session, request)
         except RequestFailed:

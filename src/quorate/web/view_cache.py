@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Final, TypeVar, cast
+from typing import Final, cast
 
 from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
@@ -17,7 +17,6 @@ from quorate.schema.objects import WhoAmI
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.rate_limit import EndpointRateLimiter, ViewKey
 
-V = TypeVar("V", bound=Value)
 CACHE_TTL_S: Final = 10.0
 """Maximum age of a cached view, because parts of it change without a change in the store."""
 OPTIONAL_FETCH_TIMEOUT_S: Final = 2.0
@@ -46,7 +45,7 @@ class ViewCache:
         self._renewals: dict[ViewKey, _CacheEntry] = {}
         self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
 
-    async def read(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
+    async def read[V: Value](self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
         """Return the API response to `request`. Fetch it again if the cached one is stale and the rate limit allows.
 
         `me` is the latest `/v1/me` response, whose etcd revision reveals stale entries. May raise RequestFailed.
@@ -66,7 +65,7 @@ class ViewCache:
                 raise
             return await self._daemon.read(session, request)  # another user's session has expired
 
-    async def read_allow_stale(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
+    async def read_allow_stale[V: Value](self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V:
         """Return the cached response of an expensive endpoint even if stale, and refresh it in the background.
 
         Waits only if nothing is cached. May raise RequestFailed.
@@ -83,7 +82,7 @@ class ViewCache:
                 renewal.response.add_done_callback(lambda _: self._finish_renewal(key))
         return cast("V", entry.response.result())
 
-    async def read_if_ready(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V | None:
+    async def read_if_ready[V: Value](self, session: str, me: WhoAmI, request: ApiRequest[V]) -> V | None:
         """Return the cached API response to `request`, even if stale. Return None if fetching it times out or fails."""
         try:
             async with asyncio.timeout(OPTIONAL_FETCH_TIMEOUT_S):
@@ -123,7 +122,7 @@ class ViewCache:
             entry.renewal_failed = True
             self._renewed()
 
-    def _fetch(self, session: str, me: WhoAmI, request: ApiRequest[V]) -> _CacheEntry:
+    def _fetch[V: Value](self, session: str, me: WhoAmI, request: ApiRequest[V]) -> _CacheEntry:
         reading = self._daemon.read(session, request)
         response: asyncio.Task[Value] = start_task(reading, "view", raises=RequestFailed)
         entry, began_s, key = _CacheEntry(store_version(me), response), _now_s(), _key(request)

@@ -17,7 +17,7 @@ from __future__ import annotations
 import enum
 import struct
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, Final, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import msgspec
 
@@ -433,8 +433,6 @@ ResourceHostReport = (
 _LENGTH = struct.Struct("!I")
 _ENCODER = msgspec.json.Encoder()
 
-Message = TypeVar("Message")
-
 
 class BadFrame(Exception):
     """Raised if the peer violates the protocol. The connection must be closed; a new one may work."""
@@ -448,7 +446,7 @@ def encode(message: ResourceHostCommand | ResourceHostReport) -> bytes:
     return _LENGTH.pack(len(body)) + body
 
 
-class Decoder(Generic[Message]):
+class Decoder[Message]:
     """Incrementally parses a byte stream into messages."""
 
     def __init__(self, decoder: msgspec.json.Decoder[Message]) -> None:

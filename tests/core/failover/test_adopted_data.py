@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import override
+
 import pytest
 
 from core.failover.test_replicated_groups import ReplicatedCluster, any_one_of
@@ -16,7 +18,6 @@ from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.daemon.decisions.group_owner import LocalGroupManager
 from quorate.node.daemon.decisions.outputs import ReplicaCommand
-from quorate.runtime.overriding import override
 from quorate.schema.groups import AdoptionRequest
 
 DONE = ChangeResult(id="g", name="g")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import product
-from typing import Any
+from typing import Any, override
 
 import pytest
 
@@ -57,7 +57,6 @@ from quorate.model.resources.workload import (
 from quorate.node.daemon.decisions.group_owner import LocalGroupManager
 from quorate.node.daemon.decisions.outputs import ReplicaCommand
 from quorate.node.daemon.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
-from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmPowerOffRequest
 
 

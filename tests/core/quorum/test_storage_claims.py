@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any, override
 
 import pytest
 from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
@@ -30,13 +30,11 @@ from quorate.core.quorum.storage_claims import (
     has_active_peer,
 )
 from quorate.ports.quorum_storage import ClaimRefused, RaftPosition, StorageClaim, StorageLost
-from quorate.runtime.overriding import override
 
-T = TypeVar("T")
 STEP_S = 0.005
 
 
-def now(work: Coroutine[Any, Any, T]) -> T:
+def now[T](work: Coroutine[Any, Any, T]) -> T:
     """Return the result of a coroutine of the fake, which never waits."""
     try:
         work.send(None)
@@ -115,7 +113,7 @@ class Node:
     def claim(self, at: float, still: StorageClaim | None) -> None:
         try:
             self.control = now(self.way.claim("c", self.number, unchanged_claim=still, newest=RaftPosition()))
-        except (ClaimRefused, StorageLost):
+        except ClaimRefused, StorageLost:
             self.keeping.on_claim_refused(at)
         else:
             self.keeping.on_claimed(at, at)

@@ -8,14 +8,11 @@ import socket
 from collections.abc import AsyncIterator, Callable
 from contextvars import Context
 from functools import partial
-from typing import ParamSpec, TypeVar, cast
+from typing import cast
 
 from quorate.adapters.worker.channel import serve_jobs, submit_job
 from quorate.model.problems import Refused, error
 from quorate.runtime.threads import start_thread
-
-T = TypeVar("T")
-P = ParamSpec("P")
 
 
 def _serve(connection: socket.socket) -> None:
@@ -39,7 +36,7 @@ class MemoryWorker:
             self.asked.clear()
             yield
 
-    async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    async def run[**P, T](self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         self.asked.set()
         if self.fails:
             raise Refused([error("worker_failed", problem="exited with status -9")])

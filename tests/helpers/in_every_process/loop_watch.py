@@ -20,9 +20,7 @@ import time
 import traceback
 from collections.abc import Callable
 from types import FrameType
-from typing import Any
-
-from quorate.runtime.overriding import override
+from typing import Any, override
 
 FINDINGS = "QUORATE_TEST_HIDDEN_FAULTS"
 LONGEST_CALLBACK_S = 0.5
@@ -134,18 +132,6 @@ class _TaskErrors(logging.Filter):
         return True
 
 
-_SET_TRACE = sys.settrace
-
-
-def _set_trace_patiently(function: Any) -> None:
-    """Python 3.11 refuses this call while an audit hook runs for the same call of another thread."""
-    while True:
-        try:
-            return _SET_TRACE(function)
-        except RuntimeError:
-            os.sched_yield()
-
-
 def install() -> None:
     """Begin to watch this process."""
     asyncio.Handle._run = _run_callback  # type: ignore[method-assign, assignment]
@@ -154,6 +140,5 @@ def install() -> None:
     time.sleep = _noticing(time.sleep, "a pause")
     subprocess.Popen.communicate = _noticing(subprocess.Popen.communicate, "a program")  # type: ignore[method-assign]
     sys.addaudithook(_audit)
-    sys.settrace = _set_trace_patiently
     gc.callbacks.append(_collections)
     logging.getLogger("quorate.tasks").addFilter(_TaskErrors())

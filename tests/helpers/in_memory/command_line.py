@@ -9,15 +9,13 @@ import threading
 from collections.abc import Coroutine, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from click.testing import CliRunner, Result
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.api.listeners.server import ApiServer
 from quorate.cli.main import main
-
-T = TypeVar("T")
 
 
 @dataclass
@@ -40,7 +38,7 @@ class CommandLine:
         assert result.exit_code == status, result.output
         return result.output if status else result.stdout
 
-    def do(self, work: Coroutine[Any, Any, T]) -> T:
+    def do[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine in the thread of the cluster."""
         return asyncio.run_coroutine_threadsafe(work, self.loop).result(120)
 

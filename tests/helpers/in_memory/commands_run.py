@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 import pytest
 from in_memory.node_in_memory import NodeInMemory
@@ -20,11 +19,10 @@ from quorate.schema.groups import NewGroup
 from quorate.schema.properties import PropertyList
 from quorate.schema.resources import NewResource
 
-A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
-async def run(
+async def run[A: Value](
     world: NodeInMemory,
     command: Callable[[ClusterView, ChangeContext], Transaction[A]],
     reason: str = "",

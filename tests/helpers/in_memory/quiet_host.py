@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
+from typing import override
 
 from quorate.adapters import encryption
 from quorate.ports.secret_keys import SecretKeys
@@ -14,7 +15,6 @@ from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.process_observer import ProcessObserver
 from quorate.resource_host.secret_registry import SecretRegistry
-from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
     MemoryAuthority,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
+from typing import override
 
 import pytest
 from fakes.store_memory import MemoryStore
@@ -20,7 +21,6 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
 from quorate.ports.store import Store
-from quorate.runtime.overriding import override
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 

@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Iterator
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from in_memory.command_line import CommandLine, command_line
 from in_memory.node_in_memory import NodeInMemory, issue_client_certificate
@@ -25,7 +25,6 @@ from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment
 from quorate.node.config.paths import FilePaths
 
-T = TypeVar("T")
 USER: Final = "ann"
 
 
@@ -46,7 +45,7 @@ class TwoNodes:
         """Return the proxy through which clients reach node 1."""
         return self.proxies[0]
 
-    def do(self, work: Coroutine[Any, Any, T]) -> T:
+    def do[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine in the thread of the cluster."""
         return self.line.do(work)
 

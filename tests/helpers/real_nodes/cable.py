@@ -11,7 +11,6 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
-from typing import TypeVar
 
 import pytest
 
@@ -21,7 +20,6 @@ from quorate.adapters.process import syscalls
 CLONE_NEWNET = 0x4000_0000
 ADDRESS = "192.0.2.77"
 ADDRESS_6 = "fd00:77::77"
-T = TypeVar("T")
 _numbers = itertools.count()
 
 
@@ -37,7 +35,7 @@ class Namespace:
     own: str
     link: str = "link0"
 
-    def inside(self, act: Callable[[], T]) -> T:
+    def inside[T](self, act: Callable[[], T]) -> T:
         """Run a function in the network of this namespace, in a thread: a single thread can enter a namespace."""
         results: list[T | BaseException] = []
 

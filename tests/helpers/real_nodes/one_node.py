@@ -73,7 +73,7 @@ class Node:
                 http.request(method, path)
                 answer = http.getresponse()
                 content = answer.read()
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 return None
         return content if answer.status < 300 else None
 

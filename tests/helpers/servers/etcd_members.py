@@ -145,7 +145,7 @@ class EtcdMembers:
         verify = self._context or False
         try:
             answer = httpx2.post(url, content=b"{}", timeout=10, trust_env=False, verify=verify).json()
-        except (httpx2.HTTPError, ValueError):
+        except httpx2.HTTPError, ValueError:
             return {}
         return {"leader": answer.get("leader", ""), "member_id": answer.get("header", {}).get("member_id", "")}
 

@@ -16,7 +16,6 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.adapters.etcd.member_config import MemberTls
-from quorate.runtime.tls_socket import patch_socket_leak
 
 _SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, False, False, False)
 
@@ -57,7 +56,7 @@ def certificates(directory: Path) -> MemberTls:
 
 def client_context(tls: MemberTls, *, certificate: bool = True) -> ssl.SSLContext:
     """Return the TLS context of a client that trusts the CA. With `certificate`, the client shows its own."""
-    context = patch_socket_leak(ssl.create_default_context(cafile=str(tls.authority)))
+    context = ssl.create_default_context(cafile=str(tls.authority))
     if certificate:
         context.load_cert_chain(tls.certificate, tls.key)
     return context

@@ -59,7 +59,7 @@ async def http2_server(answer: Callable[[int], bytes]) -> AsyncGenerator[str]:
                     if not frames:
                         break
                     writer.write(frames)
-        except (asyncio.IncompleteReadError, OSError):
+        except asyncio.IncompleteReadError, OSError:
             pass
         finally:
             writer.transport.abort()

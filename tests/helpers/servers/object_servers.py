@@ -29,7 +29,8 @@ ACCOUNT_KEY = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1
 _ANYBODY = "AWS4-HMAC-SHA256 Credential=x/20260101/us-east-1/s3/aws4_request, SignedHeaders=host, Signature=x"
 """The server does not verify signatures, but it requires one."""
 _VERSION = "2021-08-06"
-_AZURITE = Path(__file__).parents[3] / ".venv/azurite/node_modules/azurite/dist/src/blob/main.js"
+_AZURITE = Path(__file__).parents[3] / ".venv/azurite"
+_BLOB_SERVER = (str(_AZURITE / "node"), str(_AZURITE / "node_modules/azurite/dist/src/blob/main.js"))
 
 Kind = Literal["s3", "azure"]
 
@@ -105,7 +106,7 @@ def running_servers(directory: Path) -> Iterator[ObjectServers]:
             _process(directory, "s3", sys.executable, str(Path(__file__).with_name("s3_program.py")))
         )
         options = ("--inMemoryPersistence", "--skipApiVersionCheck", "--silent", "--blobPort", "0")
-        azurite = stack.enter_context(_process(directory, "azurite", "node", str(_AZURITE), *options))
+        azurite = stack.enter_context(_process(directory, "azurite", *_BLOB_SERVER, *options))
         azure = int(_wait(azurite, directory / "azurite.out", r"listens on http://127\.0\.0\.1:(\d+)"))
         _ask_azure(azure, "PUT", {"restype": "container"}).raise_for_status()
         ports = json.loads(_wait(s3, directory / "s3.out", r"(\{.*\})\n"))

@@ -12,11 +12,9 @@ import threading
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from servers.etcd_pki import certificates
-
-from quorate.runtime.overriding import override
 
 SYSTEM: Final = "/redfish/v1/Systems/1"
 

@@ -9,12 +9,10 @@ from __future__ import annotations
 import json
 import threading
 from collections.abc import Callable, Iterable
-from typing import Any, Final
+from typing import Any, Final, override
 
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app
 from werkzeug.serving import WSGIRequestHandler, make_server
-
-from quorate.runtime.overriding import override
 
 BUCKET: Final = "witnesses"
 IGNORED: Final = {
@@ -31,7 +29,7 @@ Application = Callable[[dict[str, Any], Any], Iterable[bytes]]
 
 class _Quiet(WSGIRequestHandler):
     @override
-    def log(self, type: str, message: str, *args: Any) -> None:  # noqa: A002 - its name in the base
+    def log(self, type: str, message: str, *args: Any) -> None:
         """Write no log, because nobody reads it."""
 
 

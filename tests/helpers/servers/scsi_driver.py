@@ -13,10 +13,9 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import override
 
 from servers.iscsi_target import Session, running_target
-
-from quorate.runtime.overriding import override
 
 _HOOK = """
 import fcntl, os

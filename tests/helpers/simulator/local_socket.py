@@ -9,17 +9,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from simulator.machine import Machine, ProcessName
-
-M = TypeVar("M")
 
 BACKLOG = 150
 """The number of messages for which a socket's buffer has room: about 200 kB of reports of 1.4 kB."""
 
 
-class Pipe(Generic[M]):
+class Pipe[M]:
     """Carries messages from one process of a node to another."""
 
     def __init__(self, machine: Machine, delay_s: float, reader: ProcessName, take: Callable[[M], None]) -> None:

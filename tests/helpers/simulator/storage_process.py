@@ -8,7 +8,7 @@ member that the process runs.
 from __future__ import annotations
 
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
@@ -30,7 +30,6 @@ from simulator.daemon_process import SimService
 from simulator.machine import Machine
 from simulator.options import Options
 
-T = TypeVar("T")
 RESTART_S = 0.3
 MIN_START_S, MAX_START_S = 0.03, 0.12
 """The shortest and the longest time that a member needs to start from its data. Measured times were 0.05 to 0.1 s."""
@@ -185,7 +184,7 @@ class SimStorageProcess:
         way = self._storage.access_for(machine.number)
         try:
             self._control = _now(way.claim("c", machine.number, unchanged_claim=still, newest=RaftPosition()))
-        except (ClaimRefused, StorageLost):
+        except ClaimRefused, StorageLost:
             keeping.on_claim_refused(now)
             return
         self._timeline.trace(machine.number, "controls the quorum storage")
@@ -208,7 +207,7 @@ class SimStorageProcess:
         keeping.on_control_released(now)
 
 
-def _now(work: Coroutine[Any, Any, T]) -> T:
+def _now[T](work: Coroutine[Any, Any, T]) -> T:
     """Return the result of a coroutine of the fake storage, which never waits."""
     try:
         work.send(None)

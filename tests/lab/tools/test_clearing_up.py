@@ -11,6 +11,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from typing import override
 
 import pytest
 from in_soak import first
@@ -31,7 +32,6 @@ from quorate.lab.plan import (
     default_directory,
 )
 from quorate.runtime.command_lines import python_module_argv
-from quorate.runtime.overriding import override
 
 QUORATE = (sys.executable, "-c", "from quorate.cli.main import main; main(prog_name='quorate')")
 

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -21,8 +20,6 @@ WEB = ResourceSpec(
     id="3f6e1c2a-web", name="web", type="generic_application", group="g", stored_properties={"command": "serve"}
 )
 OTHER = ResourceSpec(id="77aa00bb-db", name="db", type="generic_application", group="g")
-
-T = TypeVar("T")
 
 
 def state(resource: str, word: str, detail: str = "") -> channel.StateReport:
@@ -56,7 +53,7 @@ class Host:
         self._news = asyncio.Condition()
         self._background: set[asyncio.Task[None]] = set()
 
-    def _happened(self, keep: Callable[[T], None], what: T) -> None:
+    def _happened[T](self, keep: Callable[[T], None], what: T) -> None:
         keep(what)
         task = asyncio.ensure_future(self._tell())
         self._background.add(task)

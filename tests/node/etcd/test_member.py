@@ -6,6 +6,7 @@ import asyncio
 import itertools
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import override
 
 import pytest
 from in_memory.task_context import GivenContext, logged
@@ -20,7 +21,6 @@ from quorate.model.records import StorePosition, WatchEvent
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember, archive_directory, member_name
-from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RunProcess
 
 

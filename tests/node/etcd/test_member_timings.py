@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace as with_fields
 from pathlib import Path
+from typing import override
 
 import pytest
 from in_memory.node_in_memory import NodeInMemory
@@ -29,7 +30,6 @@ from quorate.model.quorum.store_member import EtcdMemberStatus
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_timings import MemberTimingsTask
-from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RestartProcess, RunProcess, StopProcess
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
+from typing import override
 
 import pytest
 from in_memory.data_files import write_log
@@ -24,7 +25,6 @@ from quorate.model.records import KeyUnchanged, Put, StorePosition, WatchEvent
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.voters import VoterTask
-from quorate.runtime.overriding import override
 from quorate.wire.sentinel_channel import RunProcess, StopProcess
 
 pytestmark = pytest.mark.etcd

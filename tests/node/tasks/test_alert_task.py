@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 from pathlib import Path
+from typing import override
 
 from fakes.alerts_memory import MemoryAlertSender
 from in_memory.commands_run import refused, run
@@ -26,7 +27,6 @@ from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
 from quorate.node.tasks.monitoring.alerts import AlertTask
 from quorate.ports.alerts import AlertMessage
-from quorate.runtime.overriding import override
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.api_operation import RESPONSE_TIMEOUT_S
 

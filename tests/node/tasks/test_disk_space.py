@@ -7,6 +7,7 @@ import subprocess
 import threading
 from collections.abc import Iterator
 from pathlib import Path, PosixPath
+from typing import override
 
 import pytest
 from in_memory.task_context import GivenContext
@@ -20,7 +21,6 @@ from quorate.node.tasks.monitoring.disk_space import (
     data_directories,
     find_nearly_full_disks,
 )
-from quorate.runtime.overriding import override
 
 pytestmark = pytest.mark.root
 

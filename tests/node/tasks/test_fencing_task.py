@@ -7,6 +7,7 @@ import itertools
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from typing import override
 
 import pytest
 from fakes.fencing_memory import MemoryAgents
@@ -31,7 +32,6 @@ from quorate.model.resources.workload import Assignment, GroupSpec
 from quorate.model.security.secret import fence_associated_data
 from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.ports.fencing import FenceAgentResult
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 
 KEYS = generate_key()

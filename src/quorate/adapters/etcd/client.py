@@ -53,7 +53,7 @@ from quorate.adapters.etcd.messages import (
     WatchRequest,
     WatchResponse,
 )
-from quorate.adapters.etcd.protobuf import Message, MessageT, decode, encode
+from quorate.adapters.etcd.protobuf import Message, decode, encode
 from quorate.runtime.threads import in_thread
 
 _EMPTY_TRANSACTION = TxnRequest(failure=(RequestOp(request_delete_range=DeleteRangeRequest(b"\xff")),))
@@ -352,7 +352,7 @@ class EtcdClient:
             await self._request(call, request, AlarmResponse, timeout_s=ADMIN_CALL_TIMEOUT_S, repeatable=True)
         ).alarms
 
-    async def _request(
+    async def _request[MessageT: Message](
         self,
         call: str,
         request: Message,
@@ -395,7 +395,7 @@ class EtcdClient:
                 await asyncio.sleep(min(pause_s, left_s))
             raise last
 
-    async def _post(
+    async def _post[MessageT: Message](
         self,
         endpoint: str,
         call: str,
@@ -420,7 +420,7 @@ def _hash_keys(update: Callable[[bytes], None], items: Iterable[StoredKey]) -> N
         update(head.encode() + item.key + item.value)
 
 
-def _decode(content: bytes, kind: type[MessageT]) -> MessageT:
+def _decode[MessageT: Message](content: bytes, kind: type[MessageT]) -> MessageT:
     try:
         return decode(content, kind)
     except ValueError as error:

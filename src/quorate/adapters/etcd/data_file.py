@@ -58,7 +58,7 @@ def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
         if member and has_wrong_member_id(end, member):
             return True
         return end is not None and read_applied_index(data_dir) > end.last_entry
-    except (UnreadableWal, UnreadableDataFile):
+    except UnreadableWal, UnreadableDataFile:
         return False  # etcd reports such corruption when it starts
 
 

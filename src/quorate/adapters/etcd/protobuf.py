@@ -15,15 +15,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache, partial
 from types import NoneType
-from typing import Any, Final, Literal, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Final, Literal, get_args, get_origin, get_type_hints
 
 import msgspec
 from google.protobuf import descriptor_pool, message_factory
 from google.protobuf import message as library
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto as Field
-
-MessageT = TypeVar("MessageT", bound="Message")
 
 _SCALARS: Final = {int: Field.TYPE_UINT64, bool: Field.TYPE_BOOL, str: Field.TYPE_STRING, bytes: Field.TYPE_BYTES}
 
@@ -37,7 +35,7 @@ def encode(message: Message) -> bytes:
     return _library_class(type(message))(**msgspec.to_builtins(message, builtin_types=(bytes,))).SerializeToString()
 
 
-def decode(data: bytes, kind: type[MessageT]) -> MessageT:
+def decode[MessageT: Message](data: bytes, kind: type[MessageT]) -> MessageT:
     """Parse `data` as a message of type `kind`. May raise ValueError."""
     try:
         return _frozen(kind, _library_class(kind).FromString(data))
@@ -61,7 +59,7 @@ def _converter(hint: Any) -> Callable[[Any], object]:  # noqa: ANN401 - a type h
     return partial(_frozen, hint) if issubclass(hint, Message) else lambda value: value
 
 
-def _frozen(kind: type[MessageT], parsed: library.Message) -> MessageT:
+def _frozen[MessageT: Message](kind: type[MessageT], parsed: library.Message) -> MessageT:
     fields, values = _fields(kind), {}
     for field, value in parsed.ListFields():
         name, _, convert = fields[field.number]

@@ -57,7 +57,7 @@ class CpuWaitMeter:
     def _read_thread(self, thread: int, now: float) -> _ThreadTimes | None:
         try:
             counters = tuple(map(int, Path(f"/proc/{thread}/schedstat").read_text().split()))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None  # the thread has exited, or the kernel has no schedstats
         previous, ready = self._threads.get(thread), process_state(thread) == "R"
         unchanged = previous is not None and (previous.counters, previous.ready) == (counters, ready)

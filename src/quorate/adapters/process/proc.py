@@ -71,7 +71,7 @@ def _search_children(parents: set[int]) -> list[int]:
                 parent = os.read(file, 1024).rpartition(b")")[2].split(maxsplit=2)[1]
             finally:
                 os.close(file)
-        except (FileNotFoundError, ProcessLookupError, IndexError):  # the process has exited
+        except FileNotFoundError, ProcessLookupError, IndexError:  # the process has exited
             continue
         if int(parent) in parents:
             found.append(int(name))

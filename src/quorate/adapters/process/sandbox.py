@@ -12,7 +12,7 @@ import os
 import signal
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate import _compat
 from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
@@ -191,10 +191,7 @@ class Sandbox:
             self._end()
 
 
-SandboxT = TypeVar("SandboxT", bound=Sandbox)
-
-
-async def open_sandbox(
+async def open_sandbox[SandboxT: Sandbox](
     helper: ForkServerClient, request: OpenSandbox, factory: Callable[[ForkServerClient, int, int, int], SandboxT]
 ) -> SandboxT:
     """Create a sandbox and its init process. `factory` is the sandbox class or factory. May raise LaunchFailed."""
@@ -207,7 +204,7 @@ async def open_sandbox(
         raise
 
 
-async def _open(
+async def _open[SandboxT: Sandbox](
     helper: ForkServerClient, request: OpenSandbox, factory: Callable[[ForkServerClient, int, int, int], SandboxT]
 ) -> SandboxT:
     while True:

@@ -1,6 +1,6 @@
-"""ctypes wrappers for system calls that Python 3.11 lacks: clone, prctl, capset, unshare, setns, mount.
+"""ctypes wrappers for system calls: clone, prctl, capset, unshare, setns, mount.
 
-All functions raise OSError on failure.
+All functions raise OSError on failure. Unlike the errors of `os`, these name the call.
 """
 
 from __future__ import annotations

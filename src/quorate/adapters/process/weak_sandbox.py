@@ -3,20 +3,18 @@
 Each program has a `subreaper` as its parent. The processes of the sandbox are the descendants of these subreapers.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import os
+from typing import override
 
 from quorate import _compat
 from quorate.adapters.process.helper_client import ForkServerClient, wait_for_exit
 from quorate.adapters.process.proc import list_descendants, start_time_ticks
 from quorate.adapters.process.sandbox import KILL_TARGET_ALL, Sandbox
 from quorate.adapters.process.subreaper import STARTED_MESSAGE_PREFIX
-from quorate.runtime.overriding import override
 
 
 class SubreaperSandbox(Sandbox):

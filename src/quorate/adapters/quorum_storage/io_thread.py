@@ -9,11 +9,8 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor  # noqa: TID251 - work on a storage keeps its order
-from typing import TypeVar
 
 from quorate.ports.quorum_storage import ClaimRefused, StorageLost
-
-T = TypeVar("T")
 
 
 class StorageIoThread:
@@ -29,7 +26,7 @@ class StorageIoThread:
         self._expected_errors: tuple[type[Exception], ...] = (StorageLost, *expected_errors)
         self._hangs: Callable[[], bool] = lambda: False
 
-    async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
+    async def run[T](self, work: Callable[[], T], limit_s: float | None = None) -> T:
         """Run blocking I/O in the storage's thread and return its result. `limit_s` overrides the timeout.
 
         Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout, so that malformed
@@ -51,11 +48,11 @@ class StorageIoThread:
         with contextlib.suppress(StorageLost):
             await self._result(task)
 
-    def _abandon(self, task: asyncio.Future[T]) -> None:
+    def _abandon[T](self, task: asyncio.Future[T]) -> None:
         self._hangs = lambda: not task.done()
         task.add_done_callback(_ignore_late_error)
 
-    async def _result(self, task: asyncio.Future[T], timeout_s: float | None = None) -> T:
+    async def _result[T](self, task: asyncio.Future[T], timeout_s: float | None = None) -> T:
         timeout_s = timeout_s or self._timeout_s
         task.add_done_callback(_ignore_late_error)  # the caller can be cancelled
         await asyncio.wait([task], timeout=timeout_s)  # unlike `timeout`, accepts a result that a busy loop sees late
@@ -70,6 +67,6 @@ class StorageIoThread:
             raise StorageLost(f"{self._name}: {problem}") from problem
 
 
-def _ignore_late_error(late: asyncio.Future[T]) -> None:
+def _ignore_late_error[T](late: asyncio.Future[T]) -> None:
     if not late.cancelled():
         late.exception()

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from quorate.adapters.quorum_storage.object_bucket import Bucket
 from quorate.adapters.quorum_storage.witness_credentials import read_credentials
@@ -14,8 +13,6 @@ from quorate.adapters.quorum_storage.witness_share import FileShareWitness
 from quorate.model.problems import Problem, Refused
 from quorate.model.quorum.light_witness_address import LightWitnessKind, ShareAddress, parse_light_witness_address
 from quorate.ports.light_witness import LightWitness
-
-T = TypeVar("T")
 
 
 def open_light_witness(
@@ -43,7 +40,7 @@ def open_light_witness(
     )
 
 
-def _collect_problems(problems: list[Problem], work: Callable[[], T]) -> T | None:
+def _collect_problems[T](problems: list[Problem], work: Callable[[], T]) -> T | None:
     try:
         return work()
     except Refused as refused:

@@ -13,7 +13,7 @@ import asyncio
 import contextlib
 import re
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Final, Literal, TypeVar
+from typing import TYPE_CHECKING, Final, Literal
 from urllib.parse import urlsplit
 
 from quorate.adapters.quorum_storage.object_client import ObjectStoreClient, open_object_store
@@ -26,8 +26,6 @@ from quorate.runtime.threads import ThreadLimiter, in_thread, use_thread_limiter
 
 if TYPE_CHECKING:
     from obstore import UpdateVersion
-
-T = TypeVar("T")
 
 
 class BucketUnavailable(Exception):
@@ -94,7 +92,7 @@ class Bucket:
         """Remove the object. Do nothing if it does not exist."""
         await self._run(lambda opened: self._remove(opened, name))
 
-    async def _run(self, request: Callable[[ObjectStoreClient], T]) -> T:
+    async def _run[T](self, request: Callable[[ObjectStoreClient], T]) -> T:
         """Run an object store request in a thread. Raises BucketUnavailable on timeout."""
         try:
             async with asyncio.timeout(self._timeout_s):
@@ -105,7 +103,7 @@ class Bucket:
 
     # The methods below run in a thread.
 
-    def _execute(self, request: Callable[[ObjectStoreClient], T]) -> T:
+    def _execute[T](self, request: Callable[[ObjectStoreClient], T]) -> T:
         try:
             if self._opened is None:
                 self._opened = open_object_store(self._address, self._credentials(), self._timeout_s)
@@ -147,7 +145,7 @@ class Bucket:
         condition: Literal["create"] | UpdateVersion = "create" if replaces is None else {"e_tag": replaces}
         try:
             done = obstore.put(opened.store, self.key(name), content, mode=condition, use_multipart=False)
-        except (AlreadyExistsError, PreconditionError):
+        except AlreadyExistsError, PreconditionError:
             return None
         return done["e_tag"] or ""
 

@@ -14,13 +14,11 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.adapters.scsi.commands import Reservation, ReservationConflict, ReservationType, ScsiError
 from quorate.adapters.scsi.disks import Disk, DiskPath
 from quorate.adapters.scsi.reservations import KeyPattern, ReservationClient
-
-T = TypeVar("T")
 
 MAX_PREEMPT_ROUNDS: Final = 8
 """Maximum attempts to remove the other keys, which the previous holder of a quorum disk can still change."""
@@ -171,7 +169,7 @@ class SharedDisk:
     def _working(self) -> list[DiskPath]:
         return [path for path in self._paths if path not in self._failed]
 
-    def _on_any(self, step: Callable[[ReservationClient], T], paths: Iterable[DiskPath] | None = None) -> T:
+    def _on_any[T](self, step: Callable[[ReservationClient], T], paths: Iterable[DiskPath] | None = None) -> T:
         """Call `step` on the first disk path that responds. A reservation conflict is raised, not retried."""
         for path in self._working() if paths is None else paths:
             try:

@@ -8,7 +8,7 @@ import math
 import socket
 from collections.abc import Callable
 from functools import partial
-from typing import Final, ParamSpec, TypeVar, cast
+from typing import Final, cast
 
 from quorate.adapters.worker import program
 from quorate.model.base import LocalValue
@@ -18,9 +18,6 @@ from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
-
-T = TypeVar("T")
-P = ParamSpec("P")
 
 WORKER_IDLE_TIMEOUT_S: Final = 30.0
 JOB_CANCEL_GRACE_S: Final = 3.0
@@ -56,7 +53,7 @@ class WorkerProcess:
         self._lock = asyncio.Lock()
         self._idle: tuple[asyncio.Task[Problem], socket.socket, asyncio.TimerHandle] | None = None
 
-    async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+    async def run[**P, T](self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """Run a function in the worker process, and return its result (see `Worker.run`)."""
         try:
             async with asyncio.timeout(self._limits.time_s):
@@ -71,7 +68,7 @@ class WorkerProcess:
             asyncio.get_running_loop().call_later(JOB_CANCEL_GRACE_S, running.cancel)
             raise
 
-    async def _run(self, job: Callable[[], T]) -> T:
+    async def _run[T](self, job: Callable[[], T]) -> T:
         from quorate.adapters.worker.channel import ChannelClosed, submit_job  # an idle node does not need pickle
 
         process, connection = self._take_idle() or self._start()

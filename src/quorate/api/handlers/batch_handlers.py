@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, Final, Protocol
+from typing import Any, Final, Protocol, override
 from urllib.parse import unquote
 from uuid import UUID
 
@@ -23,7 +23,6 @@ from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, quote_name
 from quorate.model.security.users import Role
 from quorate.model.text.formatting import pluralize
-from quorate.runtime.overriding import override
 from quorate.schema import api
 from quorate.schema.changes import BatchRequest, ChangeRequest, ChangeResponse
 

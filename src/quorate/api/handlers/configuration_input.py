@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Final, TypeVar, get_args, get_type_hints
+from typing import Any, Final, get_args, get_type_hints
 
 from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
@@ -21,7 +21,6 @@ from quorate.schema.configuration import (
 )
 from quorate.wire.configuration_file import ParsedConfigurationFile, parse_configuration_file
 
-ValueT = TypeVar("ValueT", bound=Value)
 _OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntry: "alert receiver"}
 _ENTRIES: Final = {
     kind.section: get_args(get_type_hints(Configuration)[kind.section])[1] for kind in KINDS if kind.section
@@ -94,12 +93,12 @@ class _Reader:
                 self._expected(f"{path}.{name}", "settings, one on each line below its name")
         return found
 
-    def entries(self, kind: type[ValueT], section: object, path: str) -> dict[str, ValueT]:
+    def entries[ValueT: Value](self, kind: type[ValueT], section: object, path: str) -> dict[str, ValueT]:
         """Parse a section of the configuration file, and return its valid objects by name."""
         found = ((name, self.entry(kind, entry, place)) for name, entry, place in self.maps(section, path))
         return {name: entry for name, entry in found if entry is not None}
 
-    def entry(self, kind: type[ValueT], entry: Mapping[str, Any], path: str) -> ValueT | None:
+    def entry[ValueT: Value](self, kind: type[ValueT], entry: Mapping[str, Any], path: str) -> ValueT | None:
         """Parse one object of the configuration file. If it is invalid, record the errors and return None.
 
         If the type `kind` has a `settings` field, all unknown keys are collected in that field.

@@ -57,7 +57,7 @@ async def collect_resource_log(call: ApiCall[NoInput]) -> ResourceLog:
             try:
                 async with asyncio.timeout(LOCAL_LOG_TIMEOUT_S):
                     return await context.read_resource_log(request)
-            except (Refused, TimeoutError):
+            except Refused, TimeoutError:
                 return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None

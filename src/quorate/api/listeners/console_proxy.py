@@ -18,7 +18,6 @@ from typing import Final
 from quorate.api.listeners.identity import peer_uid
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
-    abort_connection,
     serve_tls,
     stop_listening,
     stream_protocol_factory,
@@ -107,7 +106,7 @@ class ConsoleProxy:
             self._connections.discard(task)
             self._proxied.discard(proxied)
             for one in filter(None, (writer, console)):
-                abort_connection(one)
+                one.transport.abort()
             if (problem := reader.exception()) is not None:
                 problem.__traceback__ = None  # it references the reader and keeps its buffer alive
 
@@ -123,14 +122,14 @@ class ConsoleProxy:
         if crowd:
             oldest = min(crowd, key=lambda one: one.active_s)
             self._proxied.discard(oldest)
-            abort_connection(oldest.browser)
+            oldest.browser.transport.abort()
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         deadline_s = None
         while True:
             try:
                 streams = await self._connect_once(address, port)
-            except (ConnectionRefusedError, FileNotFoundError):
+            except ConnectionRefusedError, FileNotFoundError:
                 now_s = asyncio.get_running_loop().time()
                 if deadline_s is None:
                     self._start_console()

@@ -15,14 +15,13 @@ import ssl
 import struct
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters.http_connection import RequestTimeoutProtocol
 from quorate.api.listeners.unauthenticated import UnauthenticatedConnections
 from quorate.certificates import parse_certificate
 from quorate.control.execution.access import ANONYMOUS_CALLER, CONSOLE_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
-from quorate.runtime.overriding import override
 
 UNAUTHENTICATED_CONN_TTL_S: Final = 10.0
 """Maximum lifetime of an unauthenticated connection, in seconds. Long enough to join, but too short to tie up many

@@ -13,9 +13,7 @@ import socket
 import ssl
 from asyncio.sslproto import SSLProtocol, _SSLProtocolTransport
 from collections.abc import Awaitable, Callable, Container
-from typing import Any, Final
-
-from quorate.runtime.overriding import override
+from typing import Any, Final, override
 
 MAX_UNAUTHENTICATED_CONNECTIONS: Final = 128
 MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
@@ -124,7 +122,7 @@ def tcp_listener(
 
 
 class _TlsTransport(_SSLProtocolTransport):
-    """A TLS transport that ignores a second `close`, which in Python 3.11.2 would break `abort`."""
+    """A TLS transport that ignores a second `close`, after which asyncio's `abort` would do nothing."""
 
     @override
     def close(self) -> None:
@@ -185,12 +183,3 @@ def stream_protocol_factory(
 ) -> Callable[[], asyncio.BaseProtocol]:
     """Return a protocol factory for `serve_tls` that runs `serve` per connection, like `asyncio.start_server`."""
     return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve)
-
-
-def abort_connection(connection: asyncio.StreamWriter) -> None:
-    """Abort a connection without waiting for the peer.
-
-    Suppresses the AttributeError that Python 3.11.2 (Debian 12) raises if the TLS connection is already closed.
-    """
-    with contextlib.suppress(AttributeError):
-        connection.transport.abort()

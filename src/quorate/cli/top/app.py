@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from datetime import UTC, datetime
 from operator import itemgetter
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from textual import on
 from textual.app import App, ComposeResult
@@ -36,7 +36,6 @@ from quorate.output.cluster_summary import (
 from quorate.output.possible_actions import find_object, possible_actions
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
-from quorate.runtime.overriding import override
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.changes import ChangeResponse

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import textwrap
 from collections.abc import Iterable
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final, override
 
 from textual import on
 from textual.app import ComposeResult
@@ -21,10 +21,7 @@ from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.text.formatting import printable_text
 from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line
-from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
-
-R = TypeVar("R")
 
 MAX_DIALOG_COLUMNS: Final = 120
 DIALOG_MARGIN_COLUMNS: Final = 8
@@ -46,7 +43,7 @@ def format_dialog_problem(problem: Problem) -> Content:
     return Content("\n").join([what, *(Content(f"  → {printable_text(remedy)}") for remedy in problem.remedies)])
 
 
-class Dialog(ModalScreen[R]):
+class Dialog[R](ModalScreen[R]):
     """The base class of modal dialogs that return a result."""
 
     def close(self, result: R) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from textual import events
 from textual.binding import Binding, BindingType
@@ -15,7 +15,6 @@ from textual.strip import Strip
 from textual.visual import Visual
 
 from quorate.cli.top.rows import Row
-from quorate.runtime.overriding import override
 
 COLUMN_GAP: Final = "  "
 RIGHT_MOUSE_BUTTON: Final = 3

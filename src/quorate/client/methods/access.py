@@ -7,14 +7,14 @@ from typing import Unpack
 
 from quorate.adapters.contexts import ClientContext, create_context_directory, write_context_files, write_scrape_files
 from quorate.client.changes import Options, Pending, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.security.users import DEFAULT_VALIDITY_DAYS, RoleName
 from quorate.schema import api
 from quorate.schema.tokens import DEFAULT_TOKEN_LIFETIME_H, NewTokenResponse, TokenRequest, TokenView
 from quorate.schema.users import IssuedCertificate, PasswordRequest, SessionView, UserCertificateRequest, UserView
 
 
-class Users(Subject[M]):
+class Users[M: Mode](Subject[M]):
     """`quorate user`: client certificates, and the passwords and sessions of the web console."""
 
     @method
@@ -79,7 +79,7 @@ class Users(Subject[M]):
         return await self._change(api.END_SESSION(session_id), options)
 
 
-class Tokens(Subject[M]):
+class Tokens[M: Mode](Subject[M]):
     """`quorate token`: the tokens with which machines join."""
 
     @method

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.client.changes import Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.backup.archive import BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.problems import Refused
@@ -18,7 +18,7 @@ from quorate.schema import api
 from quorate.schema.objects import NodeView
 
 
-class Administration(Subject[M]):
+class Administration[M: Mode](Subject[M]):
     """The commands of `quorate cluster` that use files or programs of the caller's machine."""
 
     @method

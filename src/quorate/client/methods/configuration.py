@@ -5,14 +5,14 @@ from __future__ import annotations
 from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.history.changes import ConfigurationDiff, PastChangeView, RevertRequest
 from quorate.schema import api
 from quorate.schema.history import PastChange
 from quorate.schema.properties import ObjectProperties, ObjectPropertiesRequest, SetPropertiesRequest
 
 
-class Config(Subject[M]):
+class Config[M: Mode](Subject[M]):
     """`quorate config`: the properties of all objects, and the configuration as a file."""
 
     @method
@@ -41,7 +41,7 @@ class Config(Subject[M]):
         return (await self._connection.send(api.EXPORT_CONFIGURATION(managed_by=managed_by, states=states))).text
 
 
-class History(Subject[M]):
+class History[M: Mode](Subject[M]):
     """`quorate history`: who changed the configuration, when and why. A change is given by its revision or id."""
 
     @method

@@ -10,7 +10,7 @@ from typing import Final, Unpack
 from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Subject, send_change
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed, NotFinished
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.client.rolling_restart import fetch_replicas, plan_rolling_restart
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
@@ -30,7 +30,7 @@ from quorate.schema.objects import ReplicationView
 MAX_POLL_INTERVAL_S: Final = 2.0
 
 
-class Replicas(Subject[M]):
+class Replicas[M: Mode](Subject[M]):
     """`quorate replica`: the replicas of a database or disk. Each method takes the name of the group."""
 
     @method
@@ -82,7 +82,7 @@ class Replicas(Subject[M]):
         return await self._change(api.ADOPT_DATA(group, body=body), options)
 
 
-class Postgresql(Subject[M]):
+class Postgresql[M: Mode](Subject[M]):
     """`quorate postgresql`: backups with pgBackRest. Each method takes the name of the group.
 
     A method waits until its job has finished, and raises Refused if the job fails or if the database has no backups.

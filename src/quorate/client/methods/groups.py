@@ -7,7 +7,7 @@ from typing import Unpack
 
 from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Properties, Subject, as_names
 from quorate.client.errors import ChangeFailed, NotFinished
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.base import replace
 from quorate.schema import api
 from quorate.schema.availability import AvailabilityList
@@ -20,7 +20,7 @@ from quorate.schema.objects import GroupPlacementOptions, GroupView
 from quorate.schema.readiness import GroupReadiness
 
 
-class Groups(Subject[M]):
+class Groups[M: Mode](Subject[M]):
     """`quorate group`: groups of resources. Each group runs on one node, and fails over as a whole."""
 
     @method
@@ -219,7 +219,7 @@ class Groups(Subject[M]):
         return await self._change(api.DELETE_GROUP(name, with_resources=force), options)
 
 
-class GroupSets(Subject[M]):
+class GroupSets[M: Mode](Subject[M]):
     """`quorate cluster group-set`: named sets of groups, for which other groups wait when they start."""
 
     @method

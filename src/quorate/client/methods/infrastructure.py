@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Properties, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.problems import Refused
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
@@ -22,7 +22,7 @@ from quorate.schema.objects import InterfaceView, NetworkView
 from quorate.schema.quorum import QuorumRequest, QuorumView, QuorumWhatIfResponse
 
 
-class Quorum(Subject[M]):
+class Quorum[M: Mode](Subject[M]):
     """`quorate quorum`: which part of the cluster may continue after a failure."""
 
     @method
@@ -41,7 +41,7 @@ class Quorum(Subject[M]):
         return await self._change(api.SET_QUORUM(body=change), options)
 
 
-class Networks(Subject[M]):
+class Networks[M: Mode](Subject[M]):
     """`quorate network`: the networks between the nodes, and their network interfaces."""
 
     @method
@@ -88,7 +88,7 @@ class Networks(Subject[M]):
         return await self._change(api.CHANGE_INTERFACE(name, body=PropertyChange(properties={**properties})), options)
 
 
-class FenceDevices(Subject[M]):
+class FenceDevices[M: Mode](Subject[M]):
     """`quorate fence`: fence devices (STONITH), which power off unreachable nodes."""
 
     @method

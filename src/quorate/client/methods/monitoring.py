@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.schema import api
 from quorate.schema.alerts import AlertReceiverChange, AlertReceiverView, AlertTestResult, AlertView, NewAlertReceiver
 from quorate.schema.drills import DrillView, NewDrill
@@ -13,7 +13,7 @@ from quorate.schema.incidents import IncidentSummary, IncidentView, NewIncidentN
 from quorate.schema.previews import Forecast, Preview
 
 
-class Alerts(Subject[M]):
+class Alerts[M: Mode](Subject[M]):
     """`quorate alert`: the receivers of alerts, such as a mail address or a webhook."""
 
     @method
@@ -52,7 +52,7 @@ class Alerts(Subject[M]):
         return await self._change(api.DELETE_ALERT_RECEIVER(name), options)
 
 
-class Incidents(Subject[M]):
+class Incidents[M: Mode](Subject[M]):
     """`quorate incident`: the reports of past failures."""
 
     @method
@@ -74,7 +74,7 @@ class Incidents(Subject[M]):
         return await self._change(api.ADD_INCIDENT_NOTE(incident_id, body=NewIncidentNote(text=text)), options)
 
 
-class Drills(Subject[M]):
+class Drills[M: Mode](Subject[M]):
     """`quorate drill`: injects failures to test failover.
 
     A drill raises Refused unless the whole cluster works and no group would stay offline. `wait()` returns when the
@@ -112,7 +112,7 @@ class Drills(Subject[M]):
         return await self._change(api.STOP_DRILL(drill_id), options)
 
 
-class WhatIf(Subject[M]):
+class WhatIf[M: Mode](Subject[M]):
     """`quorate what-if`: predicts the effects of failures, and changes nothing."""
 
     @method

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Literal, Unpack
 
 from quorate.client.changes import Options, Pending, Properties, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.checks import CheckView, NewCheck
@@ -25,7 +25,7 @@ from quorate.schema.nodes import (
 from quorate.schema.objects import NodeView
 
 
-class Nodes(Subject[M]):
+class Nodes[M: Mode](Subject[M]):
     """`quorate node`: the machines of the cluster."""
 
     @method
@@ -162,7 +162,7 @@ class Nodes(Subject[M]):
         return await self._change(api.REPLACE_NODE(name, body=ReplaceRequest(confirms_off=confirm_off)), options)
 
 
-class Checks(Subject[M]):
+class Checks[M: Mode](Subject[M]):
     """`quorate node check`: what every node tests about itself, so that groups leave a failing node."""
 
     @method
@@ -191,7 +191,7 @@ class Checks(Subject[M]):
         return await self._change(api.DELETE_CHECK(name), options)
 
 
-class FaultDomains(Subject[M]):
+class FaultDomains[M: Mode](Subject[M]):
     """`quorate cluster fault-domain`: sites, racks and chassis."""
 
     @method

@@ -7,7 +7,7 @@ from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Subject, send_change
 from quorate.client.errors import ChangeFailed
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema import api
 from quorate.schema.changes import RenameRequest
@@ -30,7 +30,7 @@ from quorate.schema.resources import (
 )
 
 
-class Resources(Subject[M]):
+class Resources[M: Mode](Subject[M]):
     """`quorate resource`: what the cluster starts, monitors and stops. If a name is ambiguous, write `GROUP/NAME`."""
 
     @method
@@ -202,7 +202,7 @@ class Resources(Subject[M]):
         return await self._change(api.DELETE_RESOURCE(name, drop_dependencies=force), options)
 
 
-class ResourceTypes(Subject[M]):
+class ResourceTypes[M: Mode](Subject[M]):
     """`quorate resource type`: the types that a resource can have."""
 
     @method

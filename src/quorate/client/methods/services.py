@@ -19,7 +19,7 @@ from quorate.client.changes import (
 )
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.client.preflight import preflight_warnings, with_preflight_warnings
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused
@@ -84,7 +84,7 @@ class AddOptions(Options, total=False):
     """The file system of the disk. The default is ext4."""
 
 
-class Services(Subject[M]):
+class Services[M: Mode](Subject[M]):
     """The commands of one word that are about services."""
 
     @method

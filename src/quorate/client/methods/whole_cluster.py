@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Properties, Subject
-from quorate.client.modes import M, method
+from quorate.client.modes import Mode, method
 from quorate.schema import api
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import BatchRequest, ChangeResponse, Operation, PropertyChange, RenameRequest
@@ -18,7 +18,7 @@ from quorate.schema.users import SignInLinkResponse
 from quorate.schema.validation import ValidationReport
 
 
-class WholeCluster(Subject[M]):
+class WholeCluster[M: Mode](Subject[M]):
     """`quorate cluster`, and the commands of one word that are about the whole cluster."""
 
     @method

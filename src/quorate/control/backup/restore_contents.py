@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.execution.lookup import parse_uint
 from quorate.model import keys
@@ -32,7 +32,6 @@ RESTORABLE_PREFIXES: Final = (
     keys.RESOURCE_DATA,
 )
 
-S = TypeVar("S", bound=Value)
 MAX_BACKUP_OBJECTS: Final = 100_000
 MAX_CHECKPOINT_CHUNKS: Final = (MAX_CHECKPOINT_KIB << 10) // CHECKPOINT_CHUNK_BYTES + 1
 """The maximum number of chunks per checkpoint. It allows for the overhead of encryption."""
@@ -60,7 +59,7 @@ class BackupContents(MutableState):
     values: dict[str, GroupData] = {}
     """The values that resource types have stored for their resources, by resource id."""
 
-    def of(self, kind: Kind[S]) -> list[S]:
+    def of[S: Value](self, kind: Kind[S]) -> list[S]:
         """Return the objects of one kind."""
         return [spec for spec in self.specs.values() if isinstance(spec, kind.spec)]
 

@@ -9,7 +9,6 @@ from collections.abc import Iterable, Mapping
 
 from quorate.control.backup.restore_contents import BackupContents
 from quorate.control.execution.secret_values import (
-    H,
     SecretHolder,
     command_to_set_secret,
     describe_secret,
@@ -59,7 +58,9 @@ def _saved_value(item: KeyValue, cluster_keys: SecretKeys, backup_keys: SecretKe
     return item.value
 
 
-def _saved(holder: H, cluster_keys: SecretKeys, backup_keys: SecretKeys | None, missing: list[str]) -> H:
+def _saved[H: SecretHolder](
+    holder: H, cluster_keys: SecretKeys, backup_keys: SecretKeys | None, missing: list[str]
+) -> H:
     try:
         made = (
             reencrypt(holder, cluster_keys, backup_keys) if backup_keys is not None else without_secret_values(holder)
@@ -109,7 +110,7 @@ def _destination(holder: SecretHolder) -> tuple[object, ...]:
             return ()
 
 
-def _restore_secret_values(
+def _restore_secret_values[H: SecretHolder](
     view: ClusterView,
     holder: H,
     current: Mapping[str, Secret],
@@ -146,7 +147,7 @@ def _has_same_origin(current: Secret, backup_keys: Secret) -> bool:
     return not current.missing and current.set_by == backup_keys.set_by
 
 
-def _unrestored_secret_warnings(
+def _unrestored_secret_warnings[H: SecretHolder](
     view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None
 ) -> list[Problem]:
     secret_name, command = describe_secret(holder, name), command_to_set_secret(view, holder, name)

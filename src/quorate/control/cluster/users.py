@@ -240,4 +240,5 @@ def api_endpoint_urls(view: ClusterView) -> tuple[str, ...]:
 
 
 def _role(role_name: str) -> RoleName:
-    return next(role for role in get_args(RoleName) if role == role_name)
+    roles: tuple[RoleName, ...] = get_args(RoleName)
+    return next(role for role in roles if role == role_name)

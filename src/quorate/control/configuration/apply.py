@@ -9,7 +9,7 @@ import re
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.cluster import properties as cluster
 from quorate.control.configuration.export import desired_state
@@ -40,7 +40,6 @@ from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
-T = TypeVar("T")
 MAX_OBJECTS_IN_AUDIT_DETAIL: Final = 50
 IGNORE_AGENT_OPTION: Final = "--ignore-agent"
 
@@ -107,7 +106,7 @@ def _plan_file(
         [*_unlisted_secret_problems(given)],
     )
 
-    def run(
+    def run[T](
         path: str, command: Callable[[ClusterView, T, ChangeContext], Transaction[ChangeResult]], request: T
     ) -> None:
         try:

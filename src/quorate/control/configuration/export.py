@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.execution.per_node_properties import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
@@ -46,7 +46,6 @@ from quorate.schema.configuration import (
 )
 from quorate.schema.objects import DesiredState
 
-S = TypeVar("S", bound=Value)
 MANAGED_BY: Final = "managed_by"
 """The property that says which configuration file manages an object."""
 FILE_KINDS: Final = tuple(kind for kind in KINDS if kind.section or kind is RESOURCE)
@@ -62,7 +61,7 @@ def export_configuration(
     include whether each group should be online or offline.
     """
 
-    def chosen(specs: Iterable[S]) -> list[S]:
+    def chosen[S: Value](specs: Iterable[S]) -> list[S]:
         return [spec for spec in _sorted(specs) if label is None or managed_by(spec) == label]
 
     labels = {managed_by(spec) for kind in FILE_KINDS for spec in chosen(view.specs(kind).values())} | {label or ""} - {
@@ -186,5 +185,5 @@ def non_default_settings(
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 
 
-def _sorted(specs: Iterable[S]) -> list[S]:
+def _sorted[S: Value](specs: Iterable[S]) -> list[S]:
     return sorted(specs, key=lambda spec: name_of(spec).casefold())

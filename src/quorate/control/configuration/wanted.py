@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from uuid import UUID, uuid5
 
 from quorate.control.cluster.alert_receivers import requested_receiver
@@ -13,7 +13,7 @@ from quorate.control.configuration.export import FILE_KINDS, MANAGED_BY, export_
 from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.lookup import find_network, find_node
 from quorate.control.execution.names import name_in_use_error
-from quorate.control.execution.secret_values import H
+from quorate.control.execution.secret_values import SecretHolder
 from quorate.control.groups.already_running import RunningProbeResult
 from quorate.control.groups.group import requested_group
 from quorate.control.groups.group_sets import requested_group_set, resolve_group_dependency
@@ -76,9 +76,6 @@ class ApplyConfigInput(LocalValue):
     """The fence agents that this node does not have."""
     running_on: Mapping[str, RunningProbeResult] = {}
     """The nodes on which new resources are already running, by `GROUP/NAME`."""
-
-
-E = TypeVar("E", bound=Entry)
 
 
 class _Listed(LocalValue):
@@ -162,7 +159,9 @@ class WantedRecords:
             )
             yield key_of(base), _Listed(path, entry, current, base)
 
-    def _unique(self, kind: Kind[Any], section: str, entries: Mapping[str, E]) -> Iterator[tuple[str, str, E]]:
+    def _unique[E: Entry](
+        self, kind: Kind[Any], section: str, entries: Mapping[str, E]
+    ) -> Iterator[tuple[str, str, E]]:
         first = dict[str, str]()
         for name, entry in entries.items():
             if first.setdefault(name.casefold(), name) == name:
@@ -301,6 +300,6 @@ def _blank(kind: Kind[Any], own: str, name: str) -> Value:
     return made
 
 
-def _with_listed_secrets(holder: H, names: Iterable[str]) -> H:
+def _with_listed_secrets[H: SecretHolder](holder: H, names: Iterable[str]) -> H:
     """Return the object with exactly these secrets. Those that it lacks get no value."""
     return replace(holder, secrets={name: holder.secrets.get(name, Secret()) for name in names})

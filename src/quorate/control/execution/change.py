@@ -7,8 +7,6 @@ from the `ChangeContext`, so that a rerun uses the same ids.
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
-
 from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG, TypeCatalogue
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
@@ -17,8 +15,6 @@ from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.records import Delete, Guard, KeyAbsent, Put, Write
 from quorate.ports.secret_keys import SecretKeys
-
-A = TypeVar("A", bound=Value)
 
 
 class ChangeContext(LocalValue):
@@ -41,7 +37,7 @@ class ChangeContext(LocalValue):
     """The keys that encrypt the secrets which the change sets. None if the change sets no secrets."""
 
 
-class Transaction(LocalValue, Generic[A]):
+class Transaction[A: Value](LocalValue):
     """The writes of a command, committed atomically if all guards hold.
 
     `result` is returned to the command's caller.
@@ -78,7 +74,7 @@ def delete(key: str) -> Delete:
     return Delete(key)
 
 
-def no_change(result: A) -> Transaction[A]:
+def no_change[A: Value](result: A) -> Transaction[A]:
     """Return an empty transaction, for an object that is already in the requested state."""
     return Transaction((), (), result)
 
@@ -101,7 +97,7 @@ def with_audit(
     )
 
 
-def with_audit_record(
+def with_audit_record[A: Value](
     change: Transaction[A],
     change_context: ChangeContext,
     *,

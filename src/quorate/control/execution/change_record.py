@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.execution.change import Transaction, put
 from quorate.control.execution.specs import cached_spec_dict, diff_object, spec_to_dict
@@ -22,17 +22,16 @@ from quorate.model.kinds import kind_of_key
 from quorate.model.records import Guard, KeyAbsent, Put, Write, unchanged_guard
 from quorate.model.resources.properties import format_property_value
 
-A = TypeVar("A", bound=Value)
 MAX_AUDIT_DETAIL_LENGTH: Final = 300
 
 
-def audit_id(change: Transaction[A]) -> str:
+def audit_id[A: Value](change: Transaction[A]) -> str:
     """Return the id of the transaction's audit record, or "" if it has none."""
     found = (g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT))
     return next(found, "").removeprefix(keys.AUDIT)
 
 
-def with_undo_record(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+def with_undo_record[A: Value](view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Return the transaction with an undo record added, which holds the old and new configuration values."""
     own = audit_id(change)
     if not own:

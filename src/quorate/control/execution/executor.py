@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import uuid
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.change_record import with_undo_record
@@ -32,7 +32,7 @@ from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreRefused, 
 
 # Warn if a change stores a password as plaintext in an ordinary value, which every viewer can read. Every transaction
 # passes through this check, whatever its command and kind of object.
-def _with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+def _with_plaintext_warnings[A: Value](view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     result = change.result
     if not isinstance(result, ChangeResult):
         return change
@@ -56,10 +56,8 @@ def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
                 yield warning("secret_in_value", where=field, setting=setting, name=name, secret=secret)
 
 
-R = TypeVar("R")
-A = TypeVar("A", bound=Value)
-Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
-CommandWithSnapshot = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
+type Command[A: Value] = Callable[[ClusterView, ChangeContext], Transaction[A]]
+type CommandWithSnapshot[A: Value] = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
 
 MAX_COMMIT_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
@@ -78,7 +76,7 @@ STORE_RETRY_DELAY_S: Final = 0.05
 """The delay between retries. Nothing signals when the store is available again."""
 
 
-class CommittedChange(LocalValue, Generic[A]):
+class CommittedChange[A: Value](LocalValue):
     """A change that was committed to the store at `revision`, with the result of its command."""
 
     result: A
@@ -117,14 +115,14 @@ class DryRunFinished(Exception):
         self.has_changes = has_changes
 
 
-def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
+def changed_view[A: Value](view: ClusterView, change: Transaction[A]) -> ClusterView:
     """Return a copy of the cache with the transaction's writes applied."""
     return view.copy_with_writes(
         (write.key, write.value if isinstance(write, Put) else None) for write in change.writes
     )
 
 
-def with_config_unchanged_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
+def with_config_unchanged_guard[A: Value](view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Make the transaction fail if any configuration record has changed since `view` was read.
 
     This serializes configuration changes. It protects rules that span several objects, such as "no two databases share
@@ -155,7 +153,7 @@ def new_change_context(
     )
 
 
-async def execute(context: Context, command: Command[A], change_context: ChangeContext) -> A:
+async def execute[A: Value](context: Context, command: Command[A], change_context: ChangeContext) -> A:
     """Run a command, commit its transaction, and return its result.
 
     May raise Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises DryRunFinished if the `ChangeContext` requests
@@ -164,7 +162,9 @@ async def execute(context: Context, command: Command[A], change_context: ChangeC
     return (await commit_command(context, command, change_context)).result
 
 
-async def commit_command(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
+async def commit_command[A: Value](
+    context: Context, command: Command[A], change_context: ChangeContext
+) -> CommittedChange[A]:
     """Run and commit a command like `execute`, but return the store revision as well as the result."""
 
     def without_snapshot(view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext) -> Transaction[A]:
@@ -174,7 +174,7 @@ async def commit_command(context: Context, command: Command[A], change_context: 
     return await _execute(context, (), without_snapshot, change_context)
 
 
-async def execute_with_snapshot(
+async def execute_with_snapshot[A: Value](
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> A:
     """Read the uncached keys `read_keys` from etcd, run `command` with their values, and commit its transaction.
@@ -184,7 +184,7 @@ async def execute_with_snapshot(
     return (await _execute(context, read_keys, command, change_context)).result
 
 
-async def _execute(
+async def _execute[A: Value](
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> CommittedChange[A]:
     snapshot = StoreSnapshot(context.view.position, ())
@@ -235,7 +235,7 @@ def allow_corrupt_overwrite(view: ClusterView, guards: Iterable[Guard]) -> tuple
     return tuple(g if revision is None else KeyUnchanged(g.key, revision) for g, revision in revisions)
 
 
-def _was_already_written(committed: CommitResult, change: Transaction[A]) -> bool:
+def _was_already_written[A: Value](committed: CommitResult, change: Transaction[A]) -> bool:
     audit = {g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
 
@@ -256,7 +256,7 @@ async def read_store(
     return await retry_read(context, lambda: context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
 
 
-async def retry_read(context: Context, read: Callable[[], Awaitable[R]]) -> R:
+async def retry_read[R](context: Context, read: Callable[[], Awaitable[R]]) -> R:
     """Return the result of a read from the store, which is retried as `read_store` describes."""
     now = asyncio.get_running_loop().time
     refuses_at_s = now() + _retry_period_s(context)
@@ -274,7 +274,7 @@ def store_read_error(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefus
     return TemporarilyRefused(_alarm(problem) if isinstance(problem, StoreAlarm) else _unavailable())
 
 
-async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
+async def _commit[A: Value](context: Context, change: Transaction[A]) -> CommitResult:
     now = asyncio.get_running_loop().time
     unknown, refuses_at_s = False, now() + _retry_period_s(context)
     try:
@@ -302,11 +302,11 @@ async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
         raise Refused([error("change_too_large", why=problem)]) from problem
 
 
-async def _find_written(context: Context, change: Transaction[A]) -> CommitResult | None:
+async def _find_written[A: Value](context: Context, change: Transaction[A]) -> CommitResult | None:
     audit = [g.key for g in change.guards if isinstance(g, KeyAbsent) and g.key.startswith(keys.AUDIT)]
     try:
         snapshot = await context.store.read(keys=audit)
-    except (StoreUnavailable, StoreAlarm):
+    except StoreUnavailable, StoreAlarm:
         return None
     return CommitResult(snapshot.position, succeeded=True) if snapshot.items else None
 

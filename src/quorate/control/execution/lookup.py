@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from ipaddress import ip_interface
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.execution.names import ambiguous_name_error, unknown_name_error
 from quorate.core.network.network_state import NetworkInterface, network_statuses
@@ -25,11 +25,8 @@ from quorate.model.records import Guard, unchanged_guard
 from quorate.model.resources.clones import INSTANCE_SEPARATOR, instance_id, strip_instance_suffix
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 
-T = TypeVar("T")
-S = TypeVar("S", bound=Value)
 
-
-def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
+def find_or_refuse[T](find: Callable[[ClusterView, str, list[Problem]], T | None], view: ClusterView, name: str) -> T:
     """Look up a name with `find`, a function of this module. Raises Refused if there is no such object."""
     problems: list[Problem] = []
     found = find(view, name, problems)
@@ -38,7 +35,7 @@ def find_or_refuse(find: Callable[[ClusterView, str, list[Problem]], T | None], 
     return found
 
 
-def find_object(view: ClusterView, kind: Kind[S], name: str) -> S:
+def find_object[S: Value](view: ClusterView, kind: Kind[S], name: str) -> S:
     """Return the object of this kind that has this name. Raises Refused if there is none."""
     specs = view.specs(kind).values()
     if (found := next((spec for spec in specs if name_of(spec).casefold() == name.casefold()), None)) is None:
@@ -202,7 +199,7 @@ def find_nodes(view: ClusterView, names: Iterable[str], problems: list[Problem],
     return tuple(dict.fromkeys(node.node for node in find_each(find_node, view, names, problems, where)))
 
 
-def find_each(
+def find_each[T](
     find: Callable[[ClusterView, str, list[Problem], str], T | None],
     view: ClusterView,
     names: Iterable[str],

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from datetime import UTC, datetime
-from typing import Literal, Protocol, TypeVar
+from typing import Literal, Protocol
 
 from quorate.control.execution.resource_types import EMPTY_TYPE_CATALOG, TypeCatalogue
 from quorate.core.view.cluster_view import ClusterView
@@ -17,8 +17,6 @@ from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.runtime.threads import in_thread
 from quorate.schema.objects import Freshness
-
-V = TypeVar("V")
 
 
 class ReadContext(Protocol):
@@ -56,7 +54,7 @@ class TypedReadContext(ReadContext, Protocol):
         """Return the resource types of this node."""
 
 
-async def run_in_thread(query: Callable[[ReadContext], V], context: ReadContext) -> V:
+async def run_in_thread[V](query: Callable[[ReadContext], V], context: ReadContext) -> V:
     """Run `query` in a thread, on a copy of the node's current state. Return its result or raise its error."""
     return await in_thread(query, freeze_context(context))
 

@@ -6,13 +6,11 @@ The daemon provides the implementation, which loads the types.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, PropertyRejection
 from quorate.runtime.threads import in_thread
-
-T = TypeVar("T")
 
 
 class TypeNotLoaded(Exception):
@@ -59,7 +57,7 @@ class TypeCatalogue(Protocol):
         """Return the names of all installed types that contain this text (case-insensitive)."""
 
 
-async def retry_with_types_loaded(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
+async def retry_with_types_loaded[T](types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
     """Call `attempt`. On TypeNotLoaded, load the missing resource type in a thread and call it again."""
     while True:
         try:

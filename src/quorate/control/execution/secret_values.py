@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.control.execution.change import ChangeContext
 from quorate.core.view.cluster_view import ClusterView
@@ -18,7 +18,6 @@ from quorate.model.security.secret import Secret, alert_associated_data, fence_a
 from quorate.ports.secret_keys import DecryptionError, SecretKeys
 
 SecretHolder = AlertReceiver | FenceDevice | ResourceSpec
-H = TypeVar("H", bound=SecretHolder)
 _NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
     AlertReceiver: ("alert receiver", "alert"),
     FenceDevice: ("fence device", "fence"),
@@ -51,7 +50,7 @@ def command_to_set_secret(view: ClusterView, holder: SecretHolder, name: str) ->
     return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(shown)} --secret-file {name}=FILE"
 
 
-def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
+def with_secrets[H: SecretHolder](holder: H, given: Mapping[str, PropertyValue], change_context: ChangeContext) -> H:
     """Return a copy of `holder` with the secrets in `given` encrypted and set. None removes a secret.
 
     An unchanged secret keeps its ciphertext, except in a dry run. Otherwise a dry run would reveal whether a guessed
@@ -69,7 +68,7 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
     return replace(holder, secrets=made)
 
 
-def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
+def reencrypt[H: SecretHolder](holder: H, old: SecretKeys, new: SecretKeys) -> H:
     """Return the object with every secret value decrypted with `old` and encrypted with the newest key of `new`.
 
     Raises DecryptionError if a value cannot be decrypted.
@@ -81,7 +80,7 @@ def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
     return replace(holder, secrets=made)
 
 
-def without_secret_values(holder: H) -> H:
+def without_secret_values[H: SecretHolder](holder: H) -> H:
     """Return the object with the names of its secrets, but without their values."""
     return replace(holder, secrets={name: Secret(set_by=secret.set_by) for name, secret in holder.secrets.items()})
 

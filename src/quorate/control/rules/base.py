@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator
 from functools import partial
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from quorate.control.execution.change import ChangeContext, put
 from quorate.control.execution.names import name_problems
@@ -16,8 +16,6 @@ from quorate.model.problems import Problem
 from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.properties import PropertyValue
 
-S = TypeVar("S", bound=Value)
-T = TypeVar("T")
 Effect = Problem | Guard | Write
 
 
@@ -34,7 +32,7 @@ class Plan(MutableState):
     """True if the objects existed like this before, or are copies. They may name evicted nodes, or share values."""
     _results: dict[Hashable, Any] = {}
 
-    def once(self, key: Hashable, compute: Callable[[], T]) -> T:
+    def once[T](self, key: Hashable, compute: Callable[[], T]) -> T:
         """Compute something once for the whole plan, so that many objects do not take quadratic time."""
         if key not in self._results:
             self._results[key] = compute()
@@ -51,7 +49,7 @@ def _nothing(*_: object) -> tuple[()]:
     return ()
 
 
-class Rules(LocalValue, Generic[S]):
+class Rules[S: Value](LocalValue):
     """The rules of one kind. The planner itself checks unique names, ranges of properties and references.
 
     The functions get the present record, or None for a new object, and the wanted record. A problem's `where` begins
@@ -74,7 +72,7 @@ class Rules(LocalValue, Generic[S]):
     name_problems: Callable[[str], list[Problem]] = partial(name_problems, where="name")
 
 
-def changed_properties(before: S | None, after: S) -> dict[str, PropertyValue]:
+def changed_properties[S: Value](before: S | None, after: S) -> dict[str, PropertyValue]:
     """Return the built-in properties whose values differ from `before`, or from their defaults for a new object."""
     definitions = kind_of(after).properties
     old = {one.name: one.default for one in definitions} if before is None else to_property_values(before, definitions)

@@ -106,6 +106,6 @@ def time_zone_problems(spec: ClusterSpec) -> list[Problem]:
         return []
     try:
         zoneinfo.ZoneInfo(spec.time_zone)
-    except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
+    except zoneinfo.ZoneInfoNotFoundError, ValueError, OSError:
         return [error("time_zone_unknown", where="properties.time_zone", time_zone=quote_name(spec.time_zone))]
     return []

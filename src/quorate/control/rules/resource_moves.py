@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import TypeVar
 
 from quorate.control.execution.change import delete, put
 from quorate.control.execution.group_state import (
@@ -25,8 +24,6 @@ from quorate.model.records import Guard, unchanged_guard
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import STOPPED_STATES, GroupSpec, ResourceSpec, display_state, should_be_online
 from quorate.model.text.formatting import humanize_identifier
-
-T = TypeVar("T")
 
 
 def move_effects(plan: Plan, before: ResourceSpec, after: ResourceSpec) -> Iterator[Effect]:
@@ -75,7 +72,7 @@ def membership_effects(plan: Plan, group: str) -> Iterator[Effect]:
         plan.wanted.resources_of.get(group, {}),
     )
 
-    def staying(by_resource: Mapping[str, T]) -> dict[str, T]:
+    def staying[T](by_resource: Mapping[str, T]) -> dict[str, T]:
         return {own: one for own, one in by_resource.items() if strip_instance_suffix(own) in new}
 
     arriving = sorted(own for own in new if own not in old and own in plan.view.resources and intent.persistent_state)

@@ -7,7 +7,6 @@ The etcd watch keeps all keys current up to `position`. A key that was read dire
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar
 
 from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
@@ -15,10 +14,8 @@ from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, Mem
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.records import Guard, KeyUnchanged, KeyValue, StorePosition, WatchEvent
 
-T = TypeVar("T")
 
-
-class Versioned(LocalValue, Generic[T]):
+class Versioned[T](LocalValue):
     """A record from the store, with the revision that wrote it."""
 
     record: T
@@ -103,7 +100,7 @@ class AuthorityView:
                 self.listed[node] = revision
 
     @staticmethod
-    def _put(
+    def _put[T](
         table: dict[int, Versioned[T]], node: int, key: str, value: bytes | None, kind: type[T], revision: int
     ) -> None:
         if value is None:

@@ -5,8 +5,6 @@ All modules of `core.authority` that take part in a step share one `StepContext`
 
 from __future__ import annotations
 
-from typing import TypeVar
-
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
@@ -16,8 +14,6 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, PowerOffAttestation
 from quorate.model.records import CommitResult, Guard, KeyUnchanged, Put, StoreSnapshot, Write
-
-RecordWithLease = TypeVar("RecordWithLease", MemberRecord, JoinRequest)
 
 
 class ReadRequest(LocalValue):
@@ -189,7 +185,9 @@ def lease_times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
-def with_lease_times(record: RecordWithLease, times: LeaseTimes) -> RecordWithLease:
+def with_lease_times[RecordWithLease: (MemberRecord, JoinRequest)](
+    record: RecordWithLease, times: LeaseTimes
+) -> RecordWithLease:
     """Return a copy of a member record or join request with the given lease and self-fencing times."""
     return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 

@@ -126,7 +126,7 @@ def port_in_use_message(port: int, program: str) -> str:
 def _log_message(line: str) -> str:
     try:
         log_entry = json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return line
     if not isinstance(log_entry, dict):
         return line
@@ -144,5 +144,5 @@ def parse_member_metrics(metrics: str) -> MemberMetrics | None:
             fsyncs=int(float(samples["etcd_disk_wal_fsync_duration_seconds_count"])),
             fsync_total_s=float(samples["etcd_disk_wal_fsync_duration_seconds_sum"]),
         )
-    except (KeyError, ValueError, OverflowError):
+    except KeyError, ValueError, OverflowError:
         return None

@@ -7,7 +7,7 @@ whose placement must be re-evaluated. The records about membership and leases ar
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.view.dirty_groups import DirtyGroups
@@ -65,12 +65,6 @@ from quorate.model.security.sessions import ConsoleSession, PasswordRecord, Sign
 from quorate.model.security.shared_keys import KeyRotation, KeyRotationProgress
 from quorate.model.security.users import MetricsEndpoint, UserCertificate
 
-T = TypeVar("T")
-V = TypeVar("V")
-S = TypeVar("S", bound=Value)
-F = TypeVar("F", QuorumStorageStatus, EtcdMemberStatus)
-N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
-
 _NO_CLUSTER = ClusterSpec(name="", id="")
 
 
@@ -88,10 +82,10 @@ class _Record(LocalValue):
         else:
             table[self.key] = Versioned(self.value, self.revision)
 
-    def read(self, kind: type[V]) -> Versioned[V] | None:
+    def read[V](self, kind: type[V]) -> Versioned[V] | None:
         return None if self.value is None else Versioned(decode(self.value, kind, self.key), self.revision)
 
-    def put(self, table: dict[T, Versioned[V]], at: T, kind: type[V]) -> None:
+    def put[T, V](self, table: dict[T, Versioned[V]], at: T, kind: type[V]) -> None:
         if self.value is None:
             table.pop(at, None)
         else:
@@ -523,7 +517,7 @@ class ClusterView:
 
     # ---------------------------------------------------------------- queries
 
-    def _table(self, kind: Kind[S]) -> dict[Any, Versioned[S]]:
+    def _table[S: Value](self, kind: Kind[S]) -> dict[Any, Versioned[S]]:
         table: dict[Any, Versioned[S]] = vars(self).setdefault(kind.table, {})
         return table
 
@@ -539,13 +533,13 @@ class ClusterView:
         known, kind = self.known(key), kind_of_key(key)
         return known.record if known is not None else kind.default if kind is not None else None
 
-    def specs(self, kind: Kind[S]) -> dict[str, S]:
+    def specs[S: Value](self, kind: Kind[S]) -> dict[str, S]:
         """Return the records of all objects of a kind, by their keys. Clone instances have no records."""
         if kind.is_single:
             return {kind.prefix: spec} if isinstance(spec := self.spec(kind.prefix), kind.spec) else {}
         return {f"{kind.prefix}{own}": known.record for own, known in self._table(kind).items()}
 
-    def named(self, kind: Kind[S], names: Container[str]) -> list[S]:
+    def named[S: Value](self, kind: Kind[S], names: Container[str]) -> list[S]:
         """Return the records of a kind whose names are among the case-folded `names`."""
         records = self.specs(kind).values() if kind.is_single else (one.record for one in self._table(kind).values())
         return [spec for spec in records if name_of(spec).casefold() in names]
@@ -586,7 +580,9 @@ class ClusterView:
         """Return a node's report about its etcd member; None if the node has made none since it last joined."""
         return self._current_status(self.store_members, node)
 
-    def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
+    def _current_status[F: (QuorumStorageStatus, EtcdMemberStatus)](
+        self, table: dict[int, Versioned[F]], node: int
+    ) -> F | None:
         known, member = table.get(node), self.authority.up().get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:
             return None
@@ -710,13 +706,15 @@ class ClusterView:
         is_ambiguous = self._name_counts.get(folded, 0) > is_counted or INSTANCE_SEPARATOR in spec.id
         return self.full_name(spec) if is_ambiguous else spec.name
 
-    def find(self, table: dict[str, Versioned[N]], name: str) -> N | None:
+    def find[N: (GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)](
+        self, table: dict[str, Versioned[N]], name: str
+    ) -> N | None:
         """Return the object in `table` with this name, compared case-insensitively."""
         folded = name.casefold()
         return next((known.record for known in table.values() if known.record.name.casefold() == folded), None)
 
 
-def _replace_entry(tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
+def _replace_entry[T, V](tables: dict[str, dict[T, V]], group: str, at: T, entry: V | None) -> None:
     """Set `tables[group][at]` to `entry`, or delete it if `entry` is None. The inner dict is copied on write."""
     table = tables.get(group, {}).copy()
     table.pop(at, None)

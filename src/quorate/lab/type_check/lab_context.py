@@ -1,12 +1,11 @@
 """The SDK `Context` for the conformance test of a resource type on a lab machine."""
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import os
 from collections.abc import Mapping
 from pathlib import Path
+from typing import override
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
@@ -22,7 +21,6 @@ from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.reservations import ScsiReservationManager
 from quorate.resource_host.facilities.stored_values import StoredValuesClient
 from quorate.resource_host.facilities.units import SystemdUnitManager
-from quorate.runtime.overriding import override
 from quorate.sdk.memory import RecordingContext
 
 

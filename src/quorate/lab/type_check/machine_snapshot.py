@@ -74,7 +74,7 @@ def _units() -> Iterator[MachineItem]:
 def _lines(kind: str, *argv: str) -> Iterator[MachineItem]:
     try:
         done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=SNAPSHOT_COMMAND_TIMEOUT_S)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return
     yield from (MachineItem(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
 

@@ -244,7 +244,7 @@ class ConformanceTest:
             try:
                 async with asyncio.timeout(METHOD_TIMEOUT_S):
                     await resource.online()
-            except (ResourceProblem, FacilityError, TimeoutError):
+            except ResourceProblem, FacilityError, TimeoutError:
                 pass
             except Exception as problem:
                 what = f"{definition.name}={wrong}: online raised {describe_error(problem, self._kind)}"

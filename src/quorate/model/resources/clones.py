@@ -6,15 +6,13 @@ and its name ends with the node name (`proxy@node2`).
 
 from __future__ import annotations
 
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.model.base import replace
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 INSTANCE_SEPARATOR: Final = "@"
 """Separates a group from the node of its instance. No name or stored ID contains it."""
-
-T = TypeVar("T")
 
 
 def instance_id(stored: str, node: int) -> str:
@@ -56,7 +54,7 @@ def instance_resource_spec(spec: ResourceSpec, node: int) -> ResourceSpec:
 def instance_intent(intent: GroupIntent, node: int) -> GroupIntent:
     """Derive the desired state of one node's clone instance from the desired state of the cloned group."""
 
-    def of_instance(table: dict[str, T]) -> dict[str, T]:
+    def of_instance[T](table: dict[str, T]) -> dict[str, T]:
         return {resource: entry for resource, entry in table.items() if instance_node(resource) == node}
 
     return replace(

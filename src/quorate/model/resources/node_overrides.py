@@ -7,10 +7,9 @@ that the node can be renamed.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 OVERRIDE_SEPARATOR: Final = "@"
-V = TypeVar("V")
 
 
 def override_property_name(key: str) -> str:
@@ -23,12 +22,12 @@ def override_node(key: str) -> str:
     return key.partition(OVERRIDE_SEPARATOR)[2]
 
 
-def without_overrides(values: Mapping[str, V]) -> dict[str, V]:
+def without_overrides[V](values: Mapping[str, V]) -> dict[str, V]:
     """Return a resource's property values without the per-node overrides."""
     return {key: value for key, value in values.items() if OVERRIDE_SEPARATOR not in key}
 
 
-def effective_values(values: Mapping[str, V], node: str) -> dict[str, V]:
+def effective_values[V](values: Mapping[str, V], node: str) -> dict[str, V]:
     """Return a resource's effective property values on one node, with that node's overrides applied."""
     own = {
         override_property_name(key): value
@@ -38,7 +37,7 @@ def effective_values(values: Mapping[str, V], node: str) -> dict[str, V]:
     return without_overrides(values) | own
 
 
-def map_override_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
+def map_override_nodes[V](values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
     """Map the node in each `property@node` key through `translate`. Drop the overrides for which it returns None."""
     translated = without_overrides(values)
     for key, value in values.items():

@@ -73,7 +73,7 @@ def load_identity(file_paths: FilePaths) -> Identity | None:
     """
     try:
         return decode(file_paths.identity.read_bytes(), Identity, str(file_paths.identity))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except PermissionError as problem:
         where = str(file_paths.identity)

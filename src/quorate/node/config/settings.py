@@ -97,7 +97,7 @@ def load(path: Path) -> Settings:
     """Read node.toml. If the file is missing, return the defaults. Raises Refused with all problems of the file."""
     try:
         raw = tomllib.loads(path.read_text())
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return Settings()
     except OSError as problem:
         unreadable = error("settings_unreadable", where=str(path), file=path, problem=problem.strerror)

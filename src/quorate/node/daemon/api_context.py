@@ -216,5 +216,5 @@ class PreflightRunner:
         try:
             async with asyncio.timeout(self._timeout_s), self._slots:
                 return decode((await program.run()).output, PreflightResult, "response")
-        except (TimeoutError, OSError, CorruptData):
+        except TimeoutError, OSError, CorruptData:
             return None

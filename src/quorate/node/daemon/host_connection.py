@@ -121,7 +121,7 @@ class HostConnection:
             try:
                 reader, self._writer = await asyncio.open_unix_connection(self._path)
                 await self._read(reader)
-            except (OSError, channel.BadFrame):
+            except OSError, channel.BadFrame:
                 pass
             finally:
                 self._drop()

@@ -196,7 +196,7 @@ def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogL
                 entry = json.loads(line)
                 at_us = round(datetime.fromisoformat(entry["timestamp"]).timestamp() * 1_000_000)
                 found = LogLine(at_us=at_us, level=entry["level"], text=entry["text"])
-            except (ValueError, KeyError):  # the line is truncated, or is another event
+            except ValueError, KeyError:  # the line is truncated, or is another event
                 continue
             if at_us <= request.after_us:
                 return

@@ -151,7 +151,7 @@ class MemberHealthTask:
                 if self._now() >= self._compare_at:
                     await self._compare_data(endpoint, status.header.revision, has_leader=bool(status.leader))
                 await self._measure(endpoint)
-            except (NotSent, NoResponse):
+            except NotSent, NoResponse:
                 self._health.record_check(self._now(), responded=False)
                 await self._detect_corruption()
             except EtcdError:

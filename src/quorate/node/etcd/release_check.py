@@ -88,7 +88,7 @@ def load_versions(path: Path) -> EtcdVersions:
     """Return the last known etcd versions; empty if the file is missing or corrupt."""
     try:
         return decode(path.read_bytes(), EtcdVersions, str(path))
-    except (OSError, CorruptData):
+    except OSError, CorruptData:
         return EtcdVersions()
 
 

@@ -344,7 +344,7 @@ def load_blocked_reason(path: Path) -> LogAheadOfCluster | DataMismatch | None:
         found = decode(path.read_bytes(), MemberBlockReason, str(path))
     except FileNotFoundError:
         return None
-    except (OSError, CorruptData):
+    except OSError, CorruptData:
         return LogAheadOfCluster(())  # the file exists, but its reason cannot be read
     return DataMismatch(found.differs) if found.differs else LogAheadOfCluster(found.ahead_of)
 
@@ -353,5 +353,5 @@ def load_log_positions(path: Path) -> dict[int, RaftLogPosition]:
     """Return the last known log position of each node's member; empty if the file is missing or corrupt."""
     try:
         return seen_logs.decode(path.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}

@@ -40,7 +40,7 @@ def check_certificate_not_before(certificate: Path, node: str, now: dt.datetime)
     """
     try:
         begin, _ = parse_pem(certificate.read_text()).validity_period
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None  # the renewal reports this
     shown = now.strftime(TIME_FORMAT)
     if shown >= begin:

@@ -89,7 +89,7 @@ class QuorumStorageConnection:
                 while line := await reader.readline():
                     self.storage_status = decode(line, StorageProcessStatus)
                     self._changed()
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 pass
             finally:
                 if self._writer is not None:

@@ -247,7 +247,7 @@ class QuorumStorageProcess:
     def _lease_until(self) -> float:
         try:
             self._lease = self._lease or LeaseReader(self._file_paths.lease_page)
-        except (OSError, BadLeasePage):
+        except OSError, BadLeasePage:
             return 0.0
         return self._lease.granted_until_s()
 

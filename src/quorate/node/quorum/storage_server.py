@@ -60,7 +60,7 @@ class QuorumStorageServer:
             while line := await reader.readline():
                 self.order = decode(line, StorageDesiredState)
                 self._on_order()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass  # the daemon reconnects
         finally:
             self._writers.discard(writer)

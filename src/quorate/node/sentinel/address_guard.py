@@ -68,7 +68,7 @@ class VirtualIpLeaseFilter:
             return False
         try:
             self._guard.revoke()
-        except (AddressGuardError, OSError):
+        except AddressGuardError, OSError:
             return False
         return True
 

@@ -78,7 +78,7 @@ class HandleRegistry:
                 self.resources = {own: str(item["resource_id"]) for own, item in items}
         except FileNotFoundError:
             return
-        except (ValueError, KeyError, TypeError, RecursionError, BadHandleMessage):
+        except ValueError, KeyError, TypeError, RecursionError, BadHandleMessage:
             # A corrupt list may or may not predate the last reboot. So the sentinel must not confirm that everything on
             # it is gone.
             self.same_boot = False
@@ -256,7 +256,7 @@ def _kill_process(handle: ProcessHandle) -> int:
             os.close(descriptor)
             return -1
         _compat.pidfd_send_signal(descriptor, signal.SIGKILL)  # noqa: TID251 - a registered process
-    except (ProcessLookupError, FileNotFoundError):
+    except ProcessLookupError, FileNotFoundError:
         os.close(descriptor)
         return -1
     except OSError:

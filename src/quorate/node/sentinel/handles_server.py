@@ -86,7 +86,7 @@ class HandlesServer:
             data = connection.recv(1 << 16)
             if responses := self._respond_to_all(splitter.feed(data), _peer_pid(connection)) if data else []:
                 connection.sendall(b"".join(map(messages.encode, responses)))
-        except (OSError, messages.BadHandleMessage):
+        except OSError, messages.BadHandleMessage:
             data = b""
         if not data:
             del self._connections[connection]

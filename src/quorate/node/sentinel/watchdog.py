@@ -44,7 +44,7 @@ class WatchdogFeeder:
         """
         try:
             left = json.loads(self._marker.read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return
         if left.get("boot_id") != self._boot_id:
             log(

@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from typing import TypeVar
 
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.records import KeyUnchanged, Put, WatchBatch, unchanged_guard
 from quorate.node.context import NodeContext
-
-V = TypeVar("V", bound=Value)
 
 
 class StoreChangeWaiter:
@@ -40,7 +37,9 @@ class StoreChangeWaiter:
         self._event.clear()
 
 
-async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
+async def write_status[V: Value](
+    context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V
+) -> bool:
     """Write this node's `status` to etcd if the stored record is still `known`. Return False on a conflict.
 
     The write also fails if the node's membership has changed, as after an eviction or a rejoin. May raise StoreError.

@@ -8,7 +8,6 @@ import ipaddress
 import secrets
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import TypeVar
 
 from quorate.adapters.quorum_storage.io_thread import StorageIoThread
 from quorate.core.validation.fabric import choose_fabric_prefix
@@ -27,8 +26,6 @@ from quorate.node.validation.shared_locks import LockTest
 from quorate.ports.quorum_storage import StorageLost
 from quorate.schema.probes import JoinValidationResponse, MachineProbeResults, ProbePlan, ProbeTarget
 from quorate.schema.validation import MachineInventory, NetworkMeasurement
-
-T = TypeVar("T")
 
 
 class _Machine(LocalValue):
@@ -99,7 +96,7 @@ async def measure_machines(
     return cluster.merge_measurements(found, openings, response) if cluster is not None else found
 
 
-async def _gather_responses(requests: Mapping[str, Awaitable[T]], unreachable: dict[str, str]) -> dict[str, T]:
+async def _gather_responses[T](requests: Mapping[str, Awaitable[T]], unreachable: dict[str, str]) -> dict[str, T]:
     responses = await asyncio.gather(*requests.values(), return_exceptions=True)
     found: dict[str, T] = {}
     for name, response in zip(requests, responses, strict=True):

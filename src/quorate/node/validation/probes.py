@@ -16,10 +16,9 @@ import statistics
 import struct
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Final, cast
+from typing import Final, cast, override
 
 from quorate.node.validation.protocol import ReceivedProbeCount, ReceivedProbesReport
-from quorate.runtime.overriding import override
 from quorate.runtime.service_checks import probe_tcp
 from quorate.runtime.tasks import start_task
 from quorate.schema.probes import MachineProbeResults, NetworkProbeResult, ProbePlan, ProbeTarget

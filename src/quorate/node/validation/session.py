@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Sequence
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.model.base import CorruptData, Value, decode
 from quorate.node.validation.protocol import MAX_LINE_BYTES
 from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.process_setup import full_environment
 
-V = TypeVar("V", bound=Value)
 MAX_STDERR_CHARACTERS: Final = 300
 RESPONSE_TIMEOUT_S: Final = 20.0
 """The timeout for one response of a machine."""
@@ -34,7 +33,7 @@ class ValidationSession:
         """Wrap the streams to the remote machine. `process` is the local subprocess that provides them, if any."""
         self._reader, self._writer, self._process = reader, writer, process
 
-    async def receive(self, kind: type[V]) -> V:
+    async def receive[V: Value](self, kind: type[V]) -> V:
         """Return the next message of the machine. May raise MachineUnreachable."""
         try:
             async with asyncio.timeout(RESPONSE_TIMEOUT_S):
@@ -49,7 +48,7 @@ class ValidationSession:
         except OSError as problem:
             raise MachineUnreachable(str(problem)) from problem
 
-    async def request(self, kind: type[V], message: bytes = b"") -> V:
+    async def request[V: Value](self, kind: type[V], message: bytes = b"") -> V:
         """Send a message and return the response. May raise MachineUnreachable."""
         with contextlib.suppress(OSError):  # `receive` then fails too
             self._writer.write(message + b"\n")

@@ -65,7 +65,7 @@ def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shar
     try:
         with contextlib.closing(open_disk(disk)) as opened:
             key = SharedDisk(opened).reservation().key // RENEWAL_COUNTER_MODULUS
-    except (OSError, ScsiError):
+    except OSError, ScsiError:
         return ""  # another check reports this
     return f"{key:x}" if key else ""
 

@@ -69,7 +69,7 @@ class WitnessDirectory(LocalValue):
         """Return True if the certificate of this witness host must be renewed soon, or cannot be read."""
         try:
             return bool(renewal_reason(self.pki / "node.pem", (), datetime.now(UTC)))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return True
 
     def data_dir(self, member: int) -> Path:

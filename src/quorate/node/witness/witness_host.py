@@ -26,7 +26,6 @@ from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.watch_state import range_end
 from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
-    abort_connection,
     serve_tls,
     stop_listening,
     stream_protocol_factory,
@@ -297,7 +296,7 @@ class WitnessMemberRunner:
                     await writer.drain()
                     writer.close()
                     await writer.wait_closed()
-            abort_connection(writer)
+            writer.transport.abort()
             serving.discard(writer)
 
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))
@@ -315,7 +314,7 @@ class WitnessMemberRunner:
             if server is not None:
                 await stop_listening(server)
                 for writer in serving:
-                    abort_connection(writer)  # the server forgets its open connections when it closes
+                    writer.transport.abort()  # the server forgets its open connections when it closes
                 await unidentified.close_all()
 
     def _node_addresses(self) -> set[str]:
@@ -364,7 +363,7 @@ class WitnessMemberRunner:
             response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
             running, data = parse_versions((await own.http_get(self._loopback_endpoint, "/version")).encode())
-        except (EtcdError, CorruptData):
+        except EtcdError, CorruptData:
             return  # no member runs on this machine now, or the member has no data yet
         etcd = EtcdVersions(data=data, members={self._record.name: running}) if data else self._record.etcd
         if nodes and (learned := replace(self._record, nodes=nodes, profile=profile, etcd=etcd)) != self._record:
@@ -443,6 +442,6 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessHostState) -> Witness
                 return post_without_retry(
                     url, PinnedKeysSSLContext.with_keys([node.public_key]), internal_api.RENEW_WITNESS_KEYS(body=body)
                 )
-            except (CallFailed, Refused):
+            except CallFailed, Refused:
                 continue
     return None

@@ -7,8 +7,6 @@ An address can disappear, because a link goes down briefly or because systemd-ne
 This module then re-adds the address with the same precautions, and the resource does not fail (decision 0217).
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
@@ -18,7 +16,7 @@ import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters.kernel.address_probe import ANNOUNCE_SCHEDULE_S
 from quorate.adapters.kernel.interfaces import InterfaceAddress, Link
@@ -27,7 +25,6 @@ from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
 from quorate.wire.handles import AddressHandle

@@ -4,15 +4,13 @@ All nodes have that key, and only root can read it (decision 0225). During a key
 node then trusts all CAs, and gets its own certificate from the CA of the first key.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import hmac
 from collections.abc import Callable
+from typing import override
 
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.authority import Authority, Credentials, NoCredentials
 

@@ -12,7 +12,7 @@ import asyncio
 import contextlib
 import itertools
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
@@ -30,9 +30,6 @@ _TIMEOUT_SLICES: Final = 5
 
 On a busy machine, the resource host may stall although the response arrived long ago. Such a stall uses up only one
 slice."""
-
-
-T = TypeVar("T")
 
 
 class HandlesClient:
@@ -130,7 +127,7 @@ class HandlesClient:
                 response.set_exception(ConnectionResetError("the connection to the sentinel was lost"))
 
 
-async def _wait_for(response: asyncio.Future[T]) -> T:
+async def _wait_for[T](response: asyncio.Future[T]) -> T:
     for _ in range(_TIMEOUT_SLICES):
         if (await asyncio.wait({response}, timeout=HANDLE_REGISTRATION_TIMEOUT_S / _TIMEOUT_SLICES))[0]:
             return response.result()

@@ -8,8 +8,6 @@ An unprivileged user who owns a parent directory could redirect the mount point 
 the mount point is opened safely (`files.paths`), and the mount targets the resulting file descriptor.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
@@ -22,7 +20,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate import _compat
 from quorate.adapters import disk_ids, file_systems, hidden_holders, replicated_disks
@@ -44,7 +42,6 @@ from quorate.resource_host.facilities.stored_values import response_error_text
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
@@ -381,7 +378,7 @@ async def diagnose_file_system_type(device: str, wanted: str) -> str:
     try:
         found = await work.run(partial(disk_ids.read_blkid_tag, device, "TYPE"))
         partition_table = "" if found else await work.run(partial(disk_ids.read_blkid_tag, device, "PTTYPE"))
-    except (OSError, DiskNotResponding):
+    except OSError, DiskNotResponding:
         return ""
     if found == wanted or (wanted == "ext4" and found in {"ext2", "ext3"}):
         return ""

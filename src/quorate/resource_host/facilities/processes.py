@@ -18,6 +18,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
+from typing import override
 
 from quorate import _compat
 from quorate.adapters import systemd
@@ -32,7 +33,6 @@ from quorate.model.text.error_lines import FAILED_START_WINDOW_S, MAX_SEARCHED_L
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import (

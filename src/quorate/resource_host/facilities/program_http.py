@@ -39,7 +39,7 @@ async def serve_request(
     try:
         async with asyncio.timeout(REQUEST_READ_TIMEOUT_S):
             request = await _read(http, reader, writer, from_root=from_root)
-    except (TimeoutError, ConnectionError):
+    except TimeoutError, ConnectionError:
         return
     except h11.RemoteProtocolError as problem:
         _send(

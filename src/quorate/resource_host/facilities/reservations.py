@@ -7,21 +7,18 @@ A node reads the current reservation key, checks its own lease, and then preempt
 between these steps and another node reserves the disk, the key is outdated and the disk rejects the preemption.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import contextlib
 import hashlib
 import secrets
 from collections.abc import Callable
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters import file_systems
 from quorate.adapters.scsi.commands import ReservationConflict, ScsiError, UnsupportedCommand
 from quorate.adapters.scsi.disks import Disk, DiskNotReservable, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.reservations import CannotReserve, Reservations, ReservedByOthers

@@ -1,16 +1,13 @@
 """Store a resource type's small values in the cluster database, through the daemon."""
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from http import HTTPStatus
-from typing import Final
+from typing import Final, override
 
 from quorate.model.base import CorruptData, Value, decode
 from quorate.model.problems import Problem
-from quorate.runtime.overriding import override
 from quorate.sdk.stored_values import NotStored, StoredValues
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 

@@ -7,8 +7,6 @@ file, without which systemd refuses to start the unit.
 The resource host detects a unit's exit immediately through a pidfd, without polling systemd.
 """
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
@@ -18,7 +16,7 @@ import pwd
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Final
+from typing import Final, override
 
 from quorate import _compat
 from quorate.adapters import systemd
@@ -34,7 +32,6 @@ from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.unit_stop import stop_and_verify_unit
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused

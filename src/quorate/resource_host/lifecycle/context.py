@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping
-from typing import Final, Protocol
+from typing import Final, Protocol, override
 
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_property_value
@@ -23,7 +23,6 @@ from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.program_reports import ProgramStatusTracker
 from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.type_code import RateLimiter, sanitize_report_text
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.authority import Authority
 from quorate.sdk.facilities import Addresses, Processes

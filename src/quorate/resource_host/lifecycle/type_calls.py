@@ -10,7 +10,7 @@ import contextlib
 import sys
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quorate.model.resources.resource_type import UINT32_MAX
 from quorate.resource_host.lifecycle.calls import CallTable
@@ -20,8 +20,6 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
 INFINITE_TIMEOUT_S: Final = 10.0 * 365 * 24 * 3600
-
-ResultT = TypeVar("ResultT")
 
 
 class ResourceTypeCaller:
@@ -61,13 +59,15 @@ class ResourceTypeCaller:
         """Run `work` in its own task, which `interrupt` can cancel."""
         _ = self._start(name, work)
 
-    def _start(self, name: str, work: Coroutine[Any, Any, ResultT], *raises: type[Exception]) -> asyncio.Task[ResultT]:
+    def _start[ResultT](
+        self, name: str, work: Coroutine[Any, Any, ResultT], *raises: type[Exception]
+    ) -> asyncio.Task[ResultT]:
         task = start_task(work, f"{name} {self._resource_id}", raises=raises)
         self._running.add(task)
         task.add_done_callback(self._running.discard)
         return task
 
-    async def call(self, name: str, call: Callable[[], Awaitable[ResultT]]) -> ResultT:
+    async def call[ResultT](self, name: str, call: Callable[[], Awaitable[ResultT]]) -> ResultT:
         """Run one method of the resource type after earlier calls have finished, and return its result.
 
         Exceptions from the method propagate. Raises ResourceFailed if `interrupt` cancels the call.

@@ -1,7 +1,5 @@
 """Run the short programs of readiness checks: as the resource's user, with a timeout, and never beyond this process."""
 
-# ruff: noqa: ARG002, D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import contextlib
@@ -10,12 +8,11 @@ import pwd
 import shutil
 import signal
 from collections.abc import Callable
-from typing import Final
+from typing import Final, override
 
 from quorate.adapters.process.proc import list_descendants
 from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import minimal_environment, resource_environment
 from quorate.sdk.facilities import (
     CallEnd,

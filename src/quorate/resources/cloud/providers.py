@@ -1,7 +1,5 @@
 """Query and change the node to which a cloud routes an IP address, using each cloud provider's CLI."""
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import contextlib
@@ -11,14 +9,13 @@ import shlex
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from ipaddress import ip_address, ip_network
-from typing import ClassVar, Final, TypeVar
+from typing import ClassVar, Final, override
 
 import msgspec
 
 from quorate.resources.cloud.manifest import Settings
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse
-from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd
 
@@ -27,7 +24,6 @@ EXIT_ASSIGNED_ELSEWHERE: Final = 3
 """The exit code with which a provider command's `check` action reports that another machine has the address. It is
 not 1 or 2, which programs often use for errors."""
 
-T = TypeVar("T")
 CommandRunner = Callable[[Sequence[str], Mapping[str, str]], Awaitable[CallEnd]]
 """Runs a command with extra environment variables. Raises CloudError if the command cannot start."""
 
@@ -100,7 +96,7 @@ class Provider(ABC):
     def _failure(self, result: CallEnd) -> str:
         return f"{self.program} {result.failure()}"
 
-    def _parse_json(self, output: str, kind: type[T]) -> T:
+    def _parse_json[T](self, output: str, kind: type[T]) -> T:
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
                 return msgspec.convert(json.JSONDecoder().raw_decode(output, start.start())[0], kind)

@@ -15,7 +15,7 @@ import contextlib
 import itertools
 import shutil
 from collections.abc import Mapping, Sequence
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
@@ -27,7 +27,6 @@ from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting
-from quorate.runtime.overriding import override
 from quorate.runtime.proxy import STANDARD_PROXY_VARIABLES, Proxy
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
@@ -80,7 +79,7 @@ class CloudAddress(ResourceType):
         )
 
     @override
-    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:  # noqa: ARG002
+    async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:
         """Check that the cloud would let this node take the address. The address is not moved."""
         checks, settings = await self.check_node(), self.read_settings(Settings)
         if not all(one.passed for one in checks):

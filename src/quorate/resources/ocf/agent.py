@@ -24,7 +24,7 @@ import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.resources.agents import OCF_TYPE_PREFIX, ocf_instance_name, unsupported_agent_reason
 from quorate.model.resources.node_check import NodeCheck
@@ -40,7 +40,6 @@ from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, Program

@@ -16,7 +16,7 @@ import asyncio
 import functools
 import re
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, override
 from xml.etree import ElementTree as ET
 
 from quorate.model.base import CorruptData, LocalValue, Value, decode, encode, replace
@@ -36,7 +36,6 @@ from quorate.resources.ocf.agent import (
 )
 from quorate.resources.ocf.metadata import AgentLoadError
 from quorate.resources.progress import await_with_timeout, wait_with_progress
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
@@ -229,7 +228,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._left_processes = self._sandbox.running
 
     @override
-    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
+    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
         """Record in the cluster database that the nodes `members` are in sync. Return this replica's position.
 
         `copies` is ignored, because the agent decides when a write is acknowledged.

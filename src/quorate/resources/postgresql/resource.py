@@ -15,7 +15,7 @@ import contextlib
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DATABASE_JOB_OPERATION
@@ -54,7 +54,6 @@ from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.readiness import check_connections
 from quorate.runtime.clock import unfrozen_time_s
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
@@ -103,7 +102,7 @@ class Postgresql(ReplicatedType):
         settings = self.read_settings(Settings)
         try:
             server = find_bindir(settings, data_version(settings)) / "postgres"
-        except (BinariesNotFound, OSError):
+        except BinariesNotFound, OSError:
             return await self.check_node()
         installed = check_program("bin_directory", str(server), settings.user)
         return *installed, *await check_connections(request, self.context.node, settings.port)

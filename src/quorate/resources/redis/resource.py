@@ -11,7 +11,7 @@ import contextlib
 import secrets
 import shutil
 from collections.abc import Iterator, Mapping
-from typing import ClassVar, Final, NoReturn
+from typing import ClassVar, Final, NoReturn, override
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
@@ -27,7 +27,6 @@ from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.connection_errors import connection_failure
-from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
@@ -309,7 +308,7 @@ class Redis(ReplicatedType):
         await self._read_mark(written)
 
     @override
-    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
+    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
         """Return the current position. `members` and `copies` are ignored: Redis replicates asynchronously."""
         position = await self.position()
         if position is None:

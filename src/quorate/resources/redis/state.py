@@ -85,7 +85,7 @@ def parse_state(text: str) -> RedisState | None:
     """Parse the output of the Redis function `quorate_state`. Return None if a client has replaced the function."""
     try:
         return _parse_state(text)
-    except (ValueError, KeyError):
+    except ValueError, KeyError:
         return None
 
 

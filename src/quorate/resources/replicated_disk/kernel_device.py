@@ -1,7 +1,5 @@
 """Drives the kernel's DRBD 8.4 through drbdsetup(8) and drbdmeta(8). No file in /etc is read or written."""
 
-# ruff: noqa: D102 - methods that override another one are documented at the original method
-
 from __future__ import annotations
 
 import asyncio
@@ -15,7 +13,7 @@ import shutil
 from collections.abc import Callable
 from functools import cache, partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final, override
 
 from quorate.files import drbd
 from quorate.files.mounts import Mount, mounts_of_device
@@ -32,7 +30,6 @@ from quorate.resources.replicated_disk.pair import DiskPosition
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
-from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed, ResourceProblem
@@ -55,8 +52,6 @@ _PACKAGES: Final = {
     **dict.fromkeys(("mkfs.ext4", "resize2fs"), "e2fsprogs"),
     "modprobe": "kmod",
 }
-
-T = TypeVar("T")
 
 
 class _StoredState(Value, frozen=True, kw_only=True):
@@ -398,7 +393,7 @@ def _disk_executor(disk: str) -> DiskExecutor:
     return DiskExecutor(disk, DRBD_COMMAND_TIMEOUT_S)
 
 
-async def _on_disk(work: Callable[[str], T], disk: str) -> T:
+async def _on_disk[T](work: Callable[[str], T], disk: str) -> T:
     try:
         return await _disk_executor(disk).run(partial(work, disk))
     except DiskNotResponding as problem:

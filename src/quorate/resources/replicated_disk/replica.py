@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets
 from functools import cached_property
-from typing import Final
+from typing import Final, override
 
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import CorruptData, decode, encode
@@ -14,7 +14,6 @@ from quorate.resources.replicated_disk.device import DrbdDevice
 from quorate.resources.replicated_disk.kernel_device import KernelDrbdDevice
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import ConnectionOffer, DiskPosition, PairState
-from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 

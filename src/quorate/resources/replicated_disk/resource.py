@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Mapping
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
@@ -25,7 +25,6 @@ from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, disk_no
 from quorate.resources.replicated_disk.manifest import MANIFEST, Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, RANK_PRIMARY, RANK_STANDBY, DiskPosition, PairState
 from quorate.resources.replicated_disk.standby import DiskStandby
-from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import MembersDoNotFollow, Replica, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
@@ -138,7 +137,7 @@ class ReplicatedDisk(DiskStandby):
         raise MembersDoNotFollow(f"the standby has not connected within {PEER_CONNECT_TIMEOUT_S:g} s")
 
     @override
-    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
+    async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
         """Make writes wait for the standby if `copies` is above 0. Return the primary's replication position."""
         status = await self._status_of_primary()
         assert self._primary_position is not None

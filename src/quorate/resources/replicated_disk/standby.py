@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, override
 
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.text.amounts import format_size
@@ -11,7 +11,6 @@ from quorate.resources.replicated_disk.content import DrbdMetadata, choose_resyn
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, ConnectionOffer
 from quorate.resources.replicated_disk.replica import DiskReplica
-from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import ResourceFailed
 

@@ -16,7 +16,7 @@ import shutil
 import socket
 from abc import abstractmethod
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 from quorate.files.mounts import find_containing_mount
 from quorate.files.paths import locate_file, write_file
@@ -29,7 +29,6 @@ from quorate.resources.program_checks import check_tool
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker, request_error, try_bind
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Program

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from functools import partial
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -30,7 +30,6 @@ from quorate.resources.program_checks import check_tool
 from quorate.resources.readiness import unknown_before_dependencies
 from quorate.resources.shared_properties import DISK_TIMEOUT_PROPERTY, duration_property
 from quorate.resources.storage.disk_reservation import RESERVATION_PROPERTY, ReservationMode, reserve_disk
-from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType
 
@@ -257,7 +256,7 @@ def _mount_point_fault(directory: Path) -> str:
             directory = Path(location.path)
         if directory.is_mount() or not any(directory.iterdir()):
             return ""
-    except (UnsafePath, FileNotFoundError):  # the general path check reports a symlink
+    except UnsafePath, FileNotFoundError:  # the general path check reports a symlink
         return ""
     except OSError as problem:
         return f"{problem.strerror}".lower()

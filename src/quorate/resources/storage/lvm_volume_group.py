@@ -11,7 +11,7 @@ node's root file system. An LVM tag then marks the volume group as belonging to 
 from __future__ import annotations
 
 import os
-from typing import ClassVar, Final, Literal
+from typing import ClassVar, Final, Literal, override
 
 import msgspec
 
@@ -25,7 +25,6 @@ from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_tool
 from quorate.resources.readiness import unknown_before_dependencies
 from quorate.resources.storage.disk_reservation import RESERVATION_PROPERTY, ReservationMode, reserve_disk
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountFailed

@@ -13,7 +13,7 @@ import shutil
 import socket
 import struct
 from pathlib import Path
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -21,7 +21,6 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import number_property, port_property
 from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 _NULL_CALL: Final = struct.pack(">10I", 1, 0, 2, 100_003, 4, 0, 0, 0, 0, 0)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ipaddress
 import re
 import struct
-from typing import ClassVar, Final
+from typing import ClassVar, Final, override
 
 import msgspec
 
@@ -17,7 +17,6 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
 from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
-from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Iterable, Iterator
+from typing import override
 
 from quorate.core.authority import purposes
 from quorate.core.authority.admission import AdmissionController
@@ -26,7 +27,6 @@ from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.model.records import CommitResult, KeyValue, StorePosition, StoreSnapshot
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, GroupSpec, ResourceFlags, ResourceState
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
-from quorate.runtime.overriding import override
 from simulator.member_disk import MemberDisk
 
 # -------------------------------------------------------------------- the node's own membership

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
+from typing import override
 
 from quorate.core.authority.lease import Lease, LeaseEffect, LeasePhase, PublishLeaseExpiry, ThawGroups
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease
 from quorate.core.network.sessions import HeartbeatVerdict, PeerSessions, SenderIdentity, SessionHeader
 from quorate.node.sentinel.loop import HeartbeatLoopState, SentinelLoop
-from quorate.runtime.overriding import override
 
 
 class LeaseFromReceipt(Lease):

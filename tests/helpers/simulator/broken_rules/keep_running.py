@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, override
 
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.cluster_formation import ClusterFormation
@@ -17,7 +17,6 @@ from quorate.core.fencing.targets import FenceTarget
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
-from quorate.runtime.overriding import override
 
 
 class UsesFlagFirst(KeepRunningSwitch):

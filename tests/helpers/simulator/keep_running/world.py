@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from typing import override
 
 from quorate.control.execution.change import ChangeContext
 from quorate.control.nodes.confirm_off import confirm_node_off
@@ -16,7 +17,6 @@ from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.problems import Refused, Severity
 from quorate.model.records import Put
 from quorate.model.resources.maintenance import Maintenance
-from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmPowerOffRequest
 from simulator.checkers import Violation
 from simulator.faults import inject

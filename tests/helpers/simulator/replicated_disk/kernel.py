@@ -9,13 +9,12 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, override
 
 from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
 from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, DiskContent, DrbdMetadata, GenerationIds
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
-from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from simulator.replicated_disk.broken import Broken
 
@@ -26,7 +25,7 @@ _UUIDS = itertools.count(1000, 2)
 class Turn:
     """Lets everything else happen that the simulation chooses, before the caller goes on."""
 
-    def __await__(self) -> Generator[None, None, None]:
+    def __await__(self) -> Generator[None]:
         yield
 
 

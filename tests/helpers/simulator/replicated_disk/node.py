@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Coroutine, Mapping
 from dataclasses import dataclass, field
-from typing import Any, cast
+from typing import Any, cast, override
 
 from quorate.core.replication import replica
 from quorate.core.replication.durability import (
@@ -24,7 +24,6 @@ from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.resources.workload import Assignment
 from quorate.resources.replicated_disk.manifest import MANIFEST
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
-from quorate.runtime.overriding import override
 from quorate.sdk.memory import RecordingContext
 from quorate.sdk.replicated_type import MembersDoNotFollow, Promotion, Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem

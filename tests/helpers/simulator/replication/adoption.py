@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 from enum import Enum
+from typing import override
 
 from quorate.core.replication.adoption import (
     MakeDataAuthoritative,
@@ -15,7 +16,6 @@ from quorate.core.replication.adoption import (
 from quorate.model.base import replace
 from quorate.model.resources.replication import AuthoritativeDataChoice, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
-from quorate.runtime.overriding import override
 from simulator.replication.cluster_records import STATUS, Write
 from simulator.replication.database import ReplicatedDatabase
 from simulator.replication.replicas import Change, Node, Primary, position_of

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 import click
 
@@ -14,8 +13,6 @@ from quorate.model.problems import Refused, error, quote_name
 from quorate.schema import api
 from quorate.schema.group_sets import STARTUP_COUNT_ALL, GroupSetRequest
 
-P = ParamSpec("P")
-R = TypeVar("R")
 READINESS_MODES = {"delay": 1, "online": 2}
 
 
@@ -27,7 +24,7 @@ def group_set() -> None:
     """
 
 
-def _set_options(function: Callable[P, R]) -> Callable[P, R]:
+def _set_options[**P, R](function: Callable[P, R]) -> Callable[P, R]:
     options = (
         click.option(
             "--groups",

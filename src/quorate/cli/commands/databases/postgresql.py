@@ -105,7 +105,7 @@ def _time_text(time_s: float) -> str:
 def _parse_time(text: str) -> float:
     try:
         time_s = datetime.fromisoformat(text).timestamp()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         time_s = 0.0
     if time_s <= 0:
         problem = "give a date and a time, such as '2026-12-24 18:30:00+01:00'"

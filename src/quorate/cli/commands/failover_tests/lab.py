@@ -7,7 +7,7 @@ import signal
 import sys
 from collections.abc import Callable
 from dataclasses import asdict
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 import click
 
@@ -30,11 +30,10 @@ from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.qemu import DEFAULT_CLOCK_SLOWDOWN
 from quorate.model.text.formatting import pluralize
 
-F = TypeVar("F", bound=Callable[..., object])
 _NETWORK = click.Choice([network.name for network in (*NETWORKS, *STORAGE_NETWORKS)])
 
 
-def _name_option(command: F) -> F:
+def _name_option[F: Callable[..., object]](command: F) -> F:
     option = click.option("--name", default="demo", show_default=True, metavar="LAB", help="Name of the lab.")
     return option(command)
 

@@ -81,5 +81,5 @@ class LastReadRevisionTask:
 def _load(path: Path) -> LastReadRevision | None:
     try:
         return decode(path.read_bytes(), LastReadRevision, str(path))
-    except (OSError, CorruptData):
+    except OSError, CorruptData:
         return None

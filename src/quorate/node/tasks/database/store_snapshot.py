@@ -93,7 +93,7 @@ class StoreSnapshotTask:
         """Return True if the store lacks changes that this node read before the daemon started. Raises StoreError."""
         try:
             previous = await self._disk.run(lambda: read_store_snapshot(self._path))
-        except (DiskNotResponding, OSError):
+        except DiskNotResponding, OSError:
             return False
         if previous is None:
             return False

@@ -54,7 +54,7 @@ class CheckProber:
             has_own_timeout = isinstance(parse_target(text), HttpCheck | TcpCheck)  # their message names both ends
             async with asyncio.timeout(None if has_own_timeout else self._timeout_s):
                 return await self._try(text)
-        except (TimeoutError, DiskNotResponding):
+        except TimeoutError, DiskNotResponding:
             return f"no response within {format_amount(self._spec.timeout_ms, 'ms')}"
         except Exception as cause:  # noqa: BLE001 - otherwise the last result would stay for ever
             return describe_os_error(cause)

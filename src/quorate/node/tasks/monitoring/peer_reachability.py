@@ -99,7 +99,7 @@ class PeerReachabilityTask:
     async def _responds(self, node: int) -> bool:
         try:
             await self._etcd_client.status(self._context.member_url_of(node))
-        except (NotSent, NoResponse):
+        except NotSent, NoResponse:
             return False
         except EtcdError:
             return True  # a member that rejects the request is reachable

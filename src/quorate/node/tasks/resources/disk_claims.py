@@ -69,7 +69,7 @@ async def quorum_disk_conflicts(store: Store, device: str) -> tuple[Problem, ...
     """Return a problem if `device` cannot be the quorum disk because a resource uses it. May raise StoreError."""
     try:
         uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_blkid_tag(device, "UUID"))
-    except (OSError, DiskNotResponding):
+    except OSError, DiskNotResponding:
         return ()  # the check of the storage refuses a disk that cannot be read
     users, _ = await _read_claims(store)
     name = (await _names(store, users, lambda spec: spec.name)).get(users.get(uuid, ""))

@@ -6,7 +6,7 @@ import os
 import sys
 from collections.abc import Callable, Collection
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.files.mounts import find_containing_mount
 from quorate.files.paths import fsync_directory, locate_file, read_head
@@ -26,8 +26,6 @@ from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
-
-T = TypeVar("T")
 
 DATA_ORIGIN_FILE: Final = "quorate.adopted"
 """The file in the data directory that holds its `DataOrigin`. Base backups and pgBackRest backups include it."""
@@ -52,7 +50,7 @@ class DataDirectoryReplacer:
         self._directories, self._server = directories, server
         self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
 
-    async def run_io(self, work: Callable[[], T]) -> T:
+    async def run_io[T](self, work: Callable[[], T]) -> T:
         """Run blocking disk I/O in a thread, and return its result."""
         try:
             return await self._disk.run(work)
@@ -67,7 +65,7 @@ class DataDirectoryReplacer:
         def work() -> DataOrigin:
             try:
                 return decode(read_head(f"{directory}/{DATA_ORIGIN_FILE}", 4096), DataOrigin, DATA_ORIGIN_FILE)
-            except (FileNotFoundError, CorruptData):
+            except FileNotFoundError, CorruptData:
                 return DataOrigin()
 
         return await self.run_io(work)

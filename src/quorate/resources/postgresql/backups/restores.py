@@ -10,7 +10,7 @@ import shutil
 from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
@@ -37,8 +37,6 @@ from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
-
-T = TypeVar("T")
 
 FREE_SPACE_POLL_INTERVAL_S: Final = 0.2
 RESTORED_DIR_PREFIX: Final = "restored-"
@@ -111,7 +109,7 @@ class RestoreRunner:
                 await self._drop_unfinished(self._repository.settings)
                 self._is_clean = True
 
-    async def _run_while_space_left(self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
+    async def _run_while_space_left[T](self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
             while not (await asyncio.wait({task}, timeout=FREE_SPACE_POLL_INTERVAL_S))[0]:

@@ -13,7 +13,7 @@ import pwd
 import shutil
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from quorate.files.paths import fsync_directory, locate_file, read_head, write_file
 from quorate.model.base import LocalValue
@@ -24,8 +24,6 @@ from quorate.resources.postgresql.config.tls import custom_tls_files
 from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
-
-T = TypeVar("T")
 
 RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
 """The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
@@ -247,7 +245,7 @@ class DirectoryManager:
 
         await self._run(work)
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run[T](self, work: Callable[[], T]) -> T:
         try:
             return await self._disk.run(work)
         except KeyError as problem:
@@ -260,7 +258,7 @@ def data_version(settings: Settings) -> str:
     """Return the major version in the data directory's PG_VERSION, or "" if that is missing. May raise OSError."""
     try:
         return read_head(f"{settings.data_directory}/PG_VERSION", 10).decode(errors="replace").strip()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return ""
 
 

@@ -472,7 +472,7 @@ async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool
                 return bool(await reader.read(1))
             finally:
                 writer.close()
-    except (OSError, TimeoutError, KeyError):
+    except OSError, TimeoutError, KeyError:
         return False
 
 
