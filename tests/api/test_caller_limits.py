@@ -225,5 +225,5 @@ async def test_cpu_time_of_threads_counts_for_the_share_of_a_viewer() -> None:
 
 
 def test_agent_with_an_unknown_encoding_is_unusable(agent: Path) -> None:
-    agent.write_text(f'#!/bin/sh\necho \'<?xml version="1.0" encoding="latin-9"?>{METADATA}\'\n')
+    agent.write_text(f'#!/bin/sh\necho \'<?xml version="1.0" encoding="latin-99"?>{METADATA}\'\n')
     assert "not valid XML" in InstalledTypes().why_unusable("ocf:site:app")

@@ -5,11 +5,8 @@ from __future__ import annotations
 import contextlib
 import datetime as dt
 import gzip
-import os
-import select
 import socket
 import ssl
-import struct
 import threading
 import tracemalloc
 from collections.abc import Callable, Iterator
@@ -23,7 +20,6 @@ from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
 from quorate.client.bootstrap_request import MAX_RESPONSE_BYTES, post_without_retry
 from quorate.client.endpoints import find_endpoints, no_connection_problem
-from quorate.client.key_pinning import PinnedKeysSSLContext
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.schema import api
@@ -178,21 +174,6 @@ def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_response(answ
 def test_lost_response_to_a_query_is_reported_as_no_connection(answering: Callable[[bytes], str]) -> None:
     with open_cluster(answering(b""), retry_for_s=0) as cluster, pytest.raises(NoConnection):
         cluster.call(api.WHO_AM_I())
-
-
-def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        connection = socket.create_connection(listener.getsockname())
-        accepted, _ = listener.accept()
-        accepted.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # closing resets it
-        accepted.close()
-    select.select([connection], [], [])
-    descriptor = connection.fileno()
-    with pytest.raises(ConnectionResetError) as caught:
-        PinnedKeysSSLContext.with_keys(()).wrap_socket(connection)
-    with pytest.raises(OSError, match="Bad file descriptor"):
-        os.fstat(descriptor)
-    assert "closed the connection" in str(caught.value)
 
 
 @pytest.mark.parametrize(

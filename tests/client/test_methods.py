@@ -44,7 +44,7 @@ def sample(hint: Any, directory: Path) -> Any:
 
 
 def arguments(method: Callable[..., Any], directory: Path) -> tuple[list[Any], dict[str, Any]]:
-    parameters = inspect.signature(method, eval_str=True).parameters.values()
+    parameters = inspect.signature(method, eval_str=True, locals={"M": Any}).parameters.values()
     needed = [one for one in parameters if one.default is one.empty]
     names = ["x" for one in needed if one.kind is one.VAR_POSITIONAL and one.annotation is str]
     named = [one for one in needed if one.kind in {one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY}]

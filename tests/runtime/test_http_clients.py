@@ -15,7 +15,7 @@ import ssl
 import struct
 import traceback
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, override
 
 import pytest
 from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
@@ -107,22 +107,25 @@ async def test_request_that_is_cancelled_at_any_moment_before_tls_leaves_no_sock
 
 @pytest.mark.parametrize("kind", [BlockingHttpClient, DirectHttpClient])
 def test_connection_that_is_reset_before_tls_leaves_no_socket_open(
-    kind: type[BlockingHttpClient | DirectHttpClient], monkeypatch: pytest.MonkeyPatch
+    kind: type[BlockingHttpClient | DirectHttpClient],
 ) -> None:
-    connect, made = socket.create_connection, list[int]()
+    made = list[int]()
 
-    def connect_and_reset(*arguments: Any, **named: Any) -> socket.socket:
-        connection = connect(*arguments, **named)
-        with listener.accept()[0] as accepted:
-            accepted.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # closing resets it
-        select.select([connection], [], [])
-        made.append(connection.fileno())
-        return connection
+    class ResettingContext(ssl.SSLContext):
+        @override
+        def wrap_socket(self, sock: socket.socket, *arguments: Any, **named: Any) -> ssl.SSLSocket:
+            with listener.accept()[0] as accepted:
+                accepted.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # closing resets it
+            select.select([sock], [], [])
+            made.append(sock.fileno())
+            return super().wrap_socket(sock, *arguments, **named)
 
-    monkeypatch.setattr(socket, "create_connection", connect_and_reset)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, max_bytes=1)
-        with contextlib.closing(kind(ssl.create_default_context())) as client, pytest.raises(NoResponse) as raised:
+        with (
+            contextlib.closing(kind(ResettingContext(ssl.PROTOCOL_TLS_CLIENT))) as client,
+            pytest.raises(NoResponse) as raised,
+        ):
             client.send(request)
         with pytest.raises(OSError, match="Bad file descriptor"):
             os.fstat(made[0])

@@ -19,6 +19,7 @@ CALLERS: Final = {
     "packaging/build": ("packaging/from-debian",),  # on a new Debian
     "src/quorate/lab/qemu.py": ("scripts/lab-image",),  # for each test on virtual machines
     "test": ("scripts/setup",),
+    "scripts/setup": ("scripts/find-python",),
 }
 """The scripts, by the test that runs them, or by the program that runs them for a test."""
 PAGES_WITH_PROGRAMS: Final = {
