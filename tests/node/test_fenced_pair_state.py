@@ -42,6 +42,12 @@ def test_crash_after_the_survivor_record_was_written_leaves_no_ticket(paths: Fil
     assert (PairState(paths, "first").ticket, paths.pair_ticket.exists()) == (None, False)
 
 
+def test_survivor_record_that_cannot_be_looked_up_does_not_count_as_missing(paths: FilePaths) -> None:
+    paths.pair_survivor.symlink_to("x" * 256)  # `stat` fails even for root, as on a failing disk
+    with pytest.raises(OSError, match="too long"):
+        PairState(paths, "first")
+
+
 async def test_survivor_record_outlives_a_boot_but_not_the_data_of_the_member(paths: FilePaths) -> None:
     state = PairState(paths, "first")
     state.set_survivor(SurvivorRecord(removing=7))

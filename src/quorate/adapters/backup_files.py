@@ -15,6 +15,7 @@ from typing import Final
 from quorate.files.paths import locate_file, open_regular_file, write_file
 from quorate.model.backup.archive import BackupManifest
 from quorate.model.problems import Problem, Refused, error
+from quorate.runtime import file_status
 
 BACKUP_FILE_SUFFIX: Final = ".tar"
 MAX_BACKUP_BYTES: Final = 512 << 20
@@ -29,10 +30,10 @@ def backup_name(manifest: BackupManifest) -> str:
 
 def check_backup_target(target: Path) -> list[Problem]:
     """Check that a backup can be written to `target`. Return the problems, or an empty list (DB-11)."""
-    directory = target if target.is_dir() else target.parent
-    if not directory.is_dir():
+    directory = target if file_status.is_dir(target) else target.parent
+    if not file_status.is_dir(directory):
         return [error("backup_directory_missing", where=str(target), directory=directory)]
-    if target.exists() and not target.is_dir() and not target.is_file():
+    if file_status.exists(target) and not file_status.is_dir(target) and not file_status.is_file(target):
         return [error("backup_target_unusable", where=str(target), target=target)]
     if not os.access(directory, os.W_OK | os.X_OK):
         return [error("backup_directory_read_only", where=str(target), directory=directory)]
@@ -44,7 +45,7 @@ def write_backup(target: Path, manifest: BackupManifest, data: bytes) -> Path:
     problems = check_backup_target(target)
     if problems:
         raise Refused(problems)
-    path = target / backup_name(manifest) if target.is_dir() else target
+    path = target / backup_name(manifest) if file_status.is_dir(target) else target
     try:
         with locate_file(str(path.absolute()), follow=False) as location:
             write_file(location.directory, location.name, data)
@@ -89,7 +90,7 @@ def remove_old_backups(directory: Path, cluster_id: str, keep: int, now_s: float
     partial = re.compile(rf"\.{own.pattern}\.[0-9a-f]+\.partial")
     whole, removed = list[tuple[int, int, str]](), list[Path]()
     for path in directory.iterdir():
-        if path.is_symlink() or not path.is_file():
+        if file_status.is_symlink(path) or not file_status.is_file(path):
             continue
         found = own.fullmatch(path.name)
         if found is not None:

@@ -37,6 +37,7 @@ from quorate.files.mounts import (
     mounts_of_source,
 )
 from quorate.files.unmounting import unmount_all, with_submounts
+from quorate.runtime import file_status
 
 SHUTDOWN_CAPABLE_FS_TYPES: Final = frozenset({"ext4", "xfs"})
 SHUTDOWN_MARKER_DIRECTORY: Final = Path("/run/quorate/ended-file-systems")
@@ -89,7 +90,7 @@ def find_mounts(device: str) -> list[Mount]:
 def device_number(device: str) -> int:
     """Return the device number (`st_rdev`). Raises OSError, also if the path is not a block device."""
     status = Path(device).stat()
-    if not status.st_rdev or not Path(device).is_block_device():
+    if not status.st_rdev or not file_status.is_block_device(Path(device)):
         raise OSError(errno.ENOTBLK, f"{device} is no block device")
     return status.st_rdev
 
@@ -207,7 +208,7 @@ def flush_device(device: str, number: int) -> None:
 def wait_until_idle(device: str, number: int) -> None:
     """Wait until a device has no I/O in flight. May raise OSError."""
     description = Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")
-    if (description / "dm").exists():
+    if file_status.exists(description / "dm"):
         # `inflight` omits writes that multipath queues while no path is up. A read waits behind them.
         opened = os.open(device, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC)
         try:
@@ -217,7 +218,7 @@ def wait_until_idle(device: str, number: int) -> None:
             os.close(opened)
     in_flight = description / "inflight"
     deadline_s = time.monotonic() + IO_DRAIN_TIMEOUT_S
-    while in_flight.exists() and in_flight.read_text().split() != ["0", "0"]:
+    while file_status.exists(in_flight) and in_flight.read_text().split() != ["0", "0"]:
         if time.monotonic() >= deadline_s:
             raise OSError(errno.ETIMEDOUT, f"{device} still writes")
         time.sleep(0.001)
@@ -261,7 +262,7 @@ def _write_shutdown_marker(mount: Mount) -> None:
     """Record that this mount was shut down, because the kernel does not report it."""
     SHUTDOWN_MARKER_DIRECTORY.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = _shutdown_marker_path(mount.device)
-    previous = path.read_text().split() if path.exists() else []
+    previous = path.read_text().split() if file_status.exists(path) else []
     path.write_text(" ".join(sorted({*previous, str(mount.mount_id)})))
 
 
@@ -289,7 +290,7 @@ def fork_device_release(device: str, number: int) -> int:
     """
     mounts = mounts_of_device(device, number)
     # The marker is void if the file system was mounted again after it was written.
-    if _release_marker_path(number).exists() and all(was_shut_down(mount) for mount in mounts):
+    if file_status.exists(_release_marker_path(number)) and all(was_shut_down(mount) for mount in mounts):
         return -1
     child = os.fork()
     if child == 0:

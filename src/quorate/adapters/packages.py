@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.model.base import LocalValue
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 
 QUERY_TIMEOUT_S: Final = 20.0
@@ -32,7 +33,7 @@ class PackageQueryFailed(Exception):
 
 async def find_packages(paths: Collection[str]) -> dict[str, Package]:
     """Return the package of each path that belongs to one. May raise PackageQueryFailed."""
-    if paths and shutil.which("dpkg-query") and DPKG_INFO_DIRECTORY.is_dir():
+    if paths and shutil.which("dpkg-query") and file_status.is_dir(DPKG_INFO_DIRECTORY):
         return await _ask_dpkg(paths)
     found = {path: await _ask_rpm(path) for path in paths} if shutil.which("rpm") else {}
     return {path: package for path, package in found.items() if package is not None}

@@ -17,6 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal, Protocol
 
+from quorate.runtime import file_status
+
 CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
 RESOURCE_HOSTS_CGROUP: Final = "hosts"
 """Name of the cgroup that contains the resource hosts (cgroup v2)."""
@@ -78,7 +80,7 @@ class CgroupV2:
 
     def limit_memory(self, group: Path, max_bytes: int) -> None:
         """Set a cgroup's memory limit, and disallow swap if the kernel has swap accounting."""
-        if (group / "memory.swap.max").exists():
+        if file_status.exists(group / "memory.swap.max"):
             (group / "memory.swap.max").write_text("0")
         (group / "memory.max").write_text(str(max_bytes))
 
@@ -111,7 +113,7 @@ class CgroupV1:
         """Set a cgroup's memory limit, and disallow swap."""
         (group / "memory.swappiness").write_text("0")
         (group / "memory.limit_in_bytes").write_text(str(max_bytes))
-        if (group / "memory.memsw.limit_in_bytes").exists():  # limit of memory and swap together
+        if file_status.exists(group / "memory.memsw.limit_in_bytes"):  # limit of memory and swap together
             (group / "memory.memsw.limit_in_bytes").write_text(str(max_bytes))
 
     def oom_kills(self, group: Path) -> int:

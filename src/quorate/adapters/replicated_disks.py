@@ -19,6 +19,7 @@ from typing import Final
 from quorate import _compat
 from quorate.adapters.hidden_holders import iter_process_dirs
 from quorate.files import drbd
+from quorate.runtime import file_status
 
 DRBDSETUP_TIMEOUT_S: Final = 10.0
 IO_DRAIN_TIMEOUT_S: Final = 5.0
@@ -51,7 +52,7 @@ def take_down_drbd_device(minor: int) -> None:
     """
     name, marks = drbd.resource_name(minor), drbd.marker_directory(minor)
     if (status := drbd.read_status(minor)) is None:
-        if drbd.PROC_DRBD.exists():
+        if file_status.exists(drbd.PROC_DRBD):
             _drbdsetup("down", name)  # waits for an attach that was cancelled midway
         return
     if status.has_disk:

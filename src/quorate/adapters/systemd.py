@@ -15,6 +15,7 @@ from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.model.base import LocalValue
 from quorate.model.resources import unit_analysis
 from quorate.model.resources.unit_analysis import UnitAnalysis
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import tool_environment
 
@@ -90,7 +91,7 @@ class UnitStatus(LocalValue):
 
 def is_booted_with_systemd() -> bool:
     """Return True if the machine was booted with systemd."""
-    return SYSTEMD_RUNTIME_DIRECTORY.is_dir()
+    return file_status.is_dir(SYSTEMD_RUNTIME_DIRECTORY)
 
 
 async def show_unit_properties(unit: str, *properties: str) -> dict[str, str]:

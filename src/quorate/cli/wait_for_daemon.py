@@ -14,6 +14,7 @@ from typing import Final
 
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import is_locked
+from quorate.runtime import file_status
 
 START_TIMEOUT_S: Final = 10.0
 POLL_INTERVAL_S: Final = 0.05
@@ -44,7 +45,7 @@ def _listens(path: Path) -> bool:
 
 def _node_runs(file_paths: FilePaths) -> bool:
     try:
-        return is_locked(file_paths.sentinel_lock) or (file_paths.identity.exists() and _is_unit_active())
+        return is_locked(file_paths.sentinel_lock) or (file_status.exists(file_paths.identity) and _is_unit_active())
     except PermissionError:
         return False  # a user without this permission uses a client context instead
 
@@ -53,7 +54,7 @@ def _is_unit_active() -> bool:
     """Return True if the systemd unit `quorate` is active or activating."""
     from quorate.runtime.child_programs import ChildProgram
 
-    if not Path("/run/systemd/system").exists():
+    if not file_status.exists(Path("/run/systemd/system")):
         return False
     asked = ChildProgram(("systemctl", "is-active", "quorate"), timeout_s=START_TIMEOUT_S).run_blocking()
     return asked.output.strip() in {b"active", b"activating"}

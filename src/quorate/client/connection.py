@@ -23,6 +23,7 @@ from quorate.client.transports import BlockingTransport, NodeTransport, Request,
 from quorate.model.base import CorruptData, MutableState, Value, decode, field, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, Refused, error
+from quorate.runtime import file_status
 from quorate.schema import api
 from quorate.schema.api_operation import RESPONSE_TIMEOUT_S, ApiRequest
 from quorate.schema.events import Event
@@ -260,7 +261,7 @@ class Connection:
         timeout_s = FIRST_RESPONSE_TIMEOUT_S if len(endpoints) > 1 else RESPONSE_TIMEOUT_S
         why, cause, unknown = "no other node", None, ""
         for endpoint in endpoints:
-            if endpoint.socket is not None and not endpoint.socket.exists():
+            if endpoint.socket is not None and not file_status.exists(endpoint.socket):
                 why = f"{endpoint.label}: no such file"
                 continue
             link = self._link_type(endpoint)

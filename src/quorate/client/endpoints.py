@@ -21,6 +21,7 @@ from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name
+from quorate.runtime import file_status
 
 ENDPOINT_ENV_VAR: Final = "QUORATE_ENDPOINT"
 DEFAULT_PORT: Final = 7400
@@ -57,7 +58,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     if requested:
         return [_parse_endpoint(requested)]
     local = local_socket(given)
-    if local is not None and local.exists():
+    if local is not None and file_status.exists(local):
         return [Endpoint("http://local", socket=local)]
     contexts = load_contexts()
     chosen = os.environ.get(CONTEXT_ENV_VAR, "")
@@ -69,7 +70,7 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
         raise NoConnection([error("context_unknown", similar=near, profile=quote_name(chosen), known=known)])
     if contexts:
         raise NoConnection([error("several_contexts", known=", ".join(contexts))])
-    if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - `Path.exists` can raise
+    if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - an error counts as no
         raise NoConnection([error("daemon_not_responding", problem=f"{local} is missing")])
     raise NoConnection([error("no_cluster_here", socket=local)])
 

@@ -21,6 +21,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.cluster.rolling_update import UpdateProgress
 from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.model.text.formatting import join_names, pluralize
+from quorate.runtime import file_status
 from quorate.schema import api
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
@@ -352,7 +353,7 @@ def _may_be_running(progress: UpdateProgress) -> bool:
         return False
     if progress.client_host != socket.gethostname():
         return progress.step == "install"
-    return progress.client_pid != os.getpid() and Path(f"/proc/{progress.client_pid}").exists()
+    return progress.client_pid != os.getpid() and file_status.exists(Path(f"/proc/{progress.client_pid}"))
 
 
 def _cause(problem: Problem) -> str:

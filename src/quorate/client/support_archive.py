@@ -20,6 +20,7 @@ from quorate.client.errors import CallFailed
 from quorate.model.base import MutableState, Value, encode_all_fields
 from quorate.model.problems import Refused, error
 from quorate.model.text.formatting import pluralize
+from quorate.runtime import file_status
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.objects import ClusterStatus
@@ -59,7 +60,7 @@ class SupportArchive(MutableState):
     async def create(self, path: Path) -> None:
         """Collect everything, and write it to a new file. Raise Refused if the file exists or cannot be written."""
         unusable = Refused([error("support_target_unusable", where="to", path=path)])
-        if path.exists() or not path.absolute().parent.is_dir():  # noqa: ASYNC240 - a local file
+        if file_status.exists(path) or not file_status.is_dir(path.absolute().parent):  # noqa: ASYNC240 - a local file
             raise unusable
         await self._collect()
         try:

@@ -9,6 +9,8 @@ import os
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime import file_status
+
 CGROUP_ROOT: Final = Path("/sys/fs/cgroup")
 RESOURCE_CGROUP_PREFIX: Final = "sandbox-"
 """The name prefix of a cgroup that holds all processes of one resource."""
@@ -19,7 +21,7 @@ _REMOVED: Final = frozenset({errno.ENOENT, errno.ENODEV})
 def cgroup2_mount_point() -> Path:
     """Return the cgroup v2 mount point: /sys/fs/cgroup, or /sys/fs/cgroup/unified on hybrid v1/v2 systems."""
     beside = CGROUP_ROOT / "unified"
-    return beside if (beside / "cgroup.procs").exists() else CGROUP_ROOT
+    return beside if file_status.exists(beside / "cgroup.procs") else CGROUP_ROOT
 
 
 def cgroup_directory(cgroup: str) -> Path:
@@ -99,4 +101,4 @@ def destroy_cgroup(directory: Path) -> bool:
     with contextlib.suppress(OSError):  # processes are still exiting
         for procs in sorted(directory.rglob("cgroup.procs"), key=lambda path: len(path.parts), reverse=True):
             procs.parent.rmdir()
-    return not directory.exists()
+    return not file_status.exists(directory)

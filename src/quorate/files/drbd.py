@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime import file_status
+
 DRBD_MAJOR: Final = 147
 DRBDSETUP: Final = "/sbin/drbdsetup"
 PROC_DRBD: Final = Path("/proc/drbd")
@@ -113,7 +115,7 @@ def is_stuck_on_failed_disk(minor: int, status: DrbdStatus) -> bool:
 
     The hanging requests are harmless: they can change only this disk, whose data is never used again.
     """
-    return status.disk == "Failed" and (marker_directory(minor) / DISK_FAILED_MARKER).exists()
+    return status.disk == "Failed" and file_status.exists(marker_directory(minor) / DISK_FAILED_MARKER)
 
 
 def is_stopped_device(number: int) -> bool:

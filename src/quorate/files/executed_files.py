@@ -107,7 +107,7 @@ class ExecutedFileFinder:
             if _EXPANDED.search(directory + name):
                 return
             program = self.directory / directory / name
-            if os.path.exists(program):  # noqa: PTH110 - `Path.exists` raises an error for a name that is too long
+            if os.path.exists(program):  # noqa: PTH110 - a name that is too long is no error here
                 yield from self.follow_command((str(program), *arguments))
                 return
             if not directory.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime import file_status
+
 WEAK_ISOLATION_MARKER: Final = "weak-isolation"
 """A file that the lab creates beside the root directory of a node, if the kernel refuses PID namespaces."""
 
@@ -21,4 +23,8 @@ def has_weak_isolation(environment: Mapping[str, str]) -> bool:
     machine = Path(named).resolve()
     state = Path(environment.get("QUORATE_ROOT", "/"), "var/lib/quorate").resolve()
     is_installed = state == Path("/var/lib/quorate").resolve()
-    return not is_installed and state == machine / "root/var/lib/quorate" and (machine / WEAK_ISOLATION_MARKER).exists()
+    return (
+        not is_installed
+        and state == machine / "root/var/lib/quorate"
+        and file_status.exists(machine / WEAK_ISOLATION_MARKER)
+    )

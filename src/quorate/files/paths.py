@@ -21,6 +21,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime import file_status
+
 MAX_SYMLINKS: Final = 40
 _DIRECTORY: Final = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 _OWN_CODE: Final = os.stat(__file__)  # noqa: PTH116 - see above
@@ -132,7 +134,7 @@ def try_fsync_directory(path: Path) -> None:
 
 def create_directory(path: Path, mode: int = 0o755) -> None:
     """Durably create a directory and its missing parents. May raise OSError."""
-    if not path.is_dir():
+    if not file_status.is_dir(path):
         create_directory(path.parent)
         path.mkdir(mode, exist_ok=True)
         fsync_directory(path.parent)

@@ -20,6 +20,7 @@ from typing import Final
 from quorate import _compat
 from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.files.paths import create_directory, locate_file, write_file
+from quorate.runtime import file_status
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
 
@@ -103,7 +104,7 @@ def _drop_ins() -> list[Path]:
 
 
 def _write(path: Path, text: str) -> bool:
-    if path.exists() and path.read_text() == text:
+    if file_status.exists(path) and path.read_text() == text:
         return False
     create_directory(path.parent)
     directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
@@ -115,7 +116,7 @@ def _write(path: Path, text: str) -> bool:
 
 
 def _delete(path: Path) -> bool:
-    if not path.exists():
+    if not file_status.exists(path):
         return False
     path.unlink()
     with contextlib.suppress(OSError):

@@ -20,6 +20,7 @@ from typing import Final
 
 from quorate.adapters.process.requests import HELPER_CGROUP_ENV_VAR
 from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, LimitsUnavailable, cached_controllers
+from quorate.runtime import file_status
 
 MAX_PROCESSES_PER_TYPE: Final = 200
 MAX_TYPE_MEMORY_BYTES: Final = 1 << 30
@@ -49,7 +50,7 @@ class ResourceTypeLimiter:
         with contextlib.suppress(OSError, LimitsUnavailable):
             parent = cached_controllers().parent("pids")
             _remove_stale_cgroups(parent)
-            home = parent / RESOURCE_HOSTS_CGROUP if (parent / RESOURCE_HOSTS_CGROUP).exists() else parent
+            home = parent / RESOURCE_HOSTS_CGROUP if file_status.exists(parent / RESOURCE_HOSTS_CGROUP) else parent
             cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"
             cgroup.mkdir()
             record.write_text(str(cgroup))

@@ -13,6 +13,7 @@ from quorate.files.executed_files import read_shebang
 from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.resources.packages import install_hint
+from quorate.runtime import file_status
 
 
 def check_program(
@@ -24,7 +25,7 @@ def check_program(
     `has_more_rights` is True if the program may get rights that the user lacks, as in a systemd unit.
     """
     path = Path(directory, program) if "/" in program else Path(shutil.which(program) or f"/nowhere/{program}")
-    is_unusable = path.exists() and not (path.is_file() and os.access(path, os.X_OK))
+    is_unusable = file_status.exists(path) and not (file_status.is_file(path) and os.access(path, os.X_OK))
     fault = "it is not an executable file" if is_unusable else _interpreter_fault(path)
     if "/" in program and not has_more_rights:  # for a bare name, the user may find another file than root
         fault = fault or _permission_fault(path, user)
@@ -32,10 +33,10 @@ def check_program(
         NodeCheck(
             code="program_installed",
             words=f"{program} is installed",
-            passed=path.exists() and not fault,
+            passed=file_status.exists(path) and not fault,
             reason=fault,
             property=name,
-            file=str(path) if path.exists() or "/" in program else "",
+            file=str(path) if file_status.exists(path) or "/" in program else "",
         ),
         NodeCheck(code="user_exists", words=f"the user {user} exists", passed=_has_user(user), property="user"),
     )
@@ -49,12 +50,16 @@ def check_tool(program: str, *packages: str) -> NodeCheck:
 def check_file(name: str, path: str, *, is_compared: bool = False) -> NodeCheck:
     """Check that the file or directory of the property `name` exists."""
     words, file = f"{path} exists", path if is_compared else ""
-    return NodeCheck(code="path_exists", words=words, passed=Path(path).exists(), property=name, file=file)
+    return NodeCheck(code="path_exists", words=words, passed=file_status.exists(Path(path)), property=name, file=file)
 
 
 def _interpreter_fault(program: Path) -> str:
     interpreter = next(iter(read_shebang(program)), "")
-    return f"its interpreter {interpreter} does not exist" if interpreter and not Path(interpreter).exists() else ""
+    return (
+        f"its interpreter {interpreter} does not exist"
+        if interpreter and not file_status.exists(Path(interpreter))
+        else ""
+    )
 
 
 def _permission_fault(program: Path, user: str) -> str:

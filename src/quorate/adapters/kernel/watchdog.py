@@ -15,6 +15,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Protocol
 
+from quorate.runtime import file_status
+
 WDIOC_GETSUPPORT: Final = 0x80285700
 WDIOC_GETTIMEOUT: Final = 0x80045707
 WDIOC_SETTIMEOUT: Final = 0xC0045706
@@ -62,7 +64,7 @@ class DeviceWatchdog:
             else f"dev/char/{os.major(number)}:{os.minor(number)}"
         )
         nowayout = self._sysfs / description / "nowayout"
-        if nowayout.exists() and nowayout.read_text().strip() == "1":
+        if file_status.exists(nowayout) and nowayout.read_text().strip() == "1":
             raise WatchdogUnusable(
                 f"watchdog {self._path} cannot be disarmed (nowayout): a normal stop would reset this machine"
             )

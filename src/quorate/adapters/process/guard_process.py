@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.process import syscalls
+from quorate.runtime import file_status
 
 GUARD_PERL_SCRIPT: Final = """
 $0 = "quorate-sandbox";
@@ -36,7 +37,7 @@ def hide_logind() -> None:
 
     Call this in a new mount namespace. New mounts below /run then no longer propagate to the parent namespace.
     """
-    if not (_SYSTEMD / "system").is_dir():
+    if not file_status.is_dir(_SYSTEMD / "system"):
         return
     syscalls.mount("none", "/run", "none", syscalls.MS_REC | syscalls.MS_SLAVE)
     names = {path.name for path in _SYSTEMD.iterdir()} - _LOGIN_MANAGER

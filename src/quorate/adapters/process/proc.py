@@ -11,8 +11,10 @@ import os
 from pathlib import Path
 from typing import Final
 
+from quorate.runtime import file_status
+
 _PROC: Final = Path("/proc")
-_HAS_CHILDREN_FILES: Final = Path("/proc/thread-self/children").exists()
+_HAS_CHILDREN_FILES: Final = file_status.exists(Path("/proc/thread-self/children"))
 """These files need CONFIG_PROC_CHILDREN."""
 
 

@@ -27,6 +27,7 @@ from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import start_blocking_call
 
@@ -339,7 +340,7 @@ class ReservedDevice:
         """Return True if the etcd member's directory exists. Raises StorageLost if the mount is gone."""
 
         def probe() -> bool:
-            if (Path(self.data_dir) / name).is_dir():
+            if file_status.is_dir(Path(self.data_dir) / name):
                 return True
             if not self._device.medium.read_progress():
                 raise StorageLost("the file system of the quorum storage is not mounted any more")

@@ -27,6 +27,7 @@ from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import ClaimRefused, ClaimState, RaftPosition, StorageClaim, StorageLost
+from quorate.runtime import file_status
 
 LOCAL_FS_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
 UNRELIABLE_LOCK_FS_TYPES: Final = frozenset({"nfs", "cifs", "smb3", "smbfs", "fuse.sshfs", "fuse.s3fs", "vboxsf", "9p"})
@@ -95,7 +96,7 @@ class DirectoryStorage:
 
     def _check(self) -> tuple[Problem, ...]:
         where = str(self.path)
-        if not self.path.is_dir():
+        if not file_status.is_dir(self.path):
             return (error("quorum_directory_missing", where=where, path=where),)
         mount = self._find_mount(self.path)
         kind = mount.type
@@ -251,7 +252,7 @@ class LockedDirectory:
         storage, claim = self._storage, self.claim
 
         def probe() -> bool:
-            if (storage.path / "member" / name).is_dir():
+            if file_status.is_dir(storage.path / "member" / name):
                 return True
             read = storage.read_claim()
             if read is None or read[0].start != claim.start:

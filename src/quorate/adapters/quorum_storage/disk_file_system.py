@@ -17,6 +17,7 @@ from quorate.adapters import file_systems
 from quorate.adapters.disk_ids import read_blkid_tag
 from quorate.files.paths import fsync_directory
 from quorate.model.problems import Problem, error
+from quorate.runtime import file_status
 
 RAFT_PROGRESS_FILE: Final = "quorate-progress"
 
@@ -71,11 +72,11 @@ class DiskFileSystem:
     def read_progress(self) -> bytes:
         """Return the stored record of the etcd member's Raft term and index, or b"" if none. May raise OSError."""
         path = self._root() / RAFT_PROGRESS_FILE
-        return path.read_bytes() if path.exists() else b""
+        return path.read_bytes() if file_status.exists(path) else b""
 
     def write_progress(self, block: bytes) -> None:
         """Replace and fsync the record of the etcd member's Raft term and index. May raise OSError."""
-        is_first = not (self._root() / RAFT_PROGRESS_FILE).exists()
+        is_first = not file_status.exists(self._root() / RAFT_PROGRESS_FILE)
         (self._root() / "member").mkdir(mode=0o700, exist_ok=True)
         descriptor = os.open(self._root() / RAFT_PROGRESS_FILE, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:

@@ -23,6 +23,7 @@ from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_WITNESS_RECORD_BYTES, LightWitnessRecord
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.quorum_storage import StorageLost
+from quorate.runtime import file_status
 
 GENERATION_DIR_PREFIX: Final = "generation-"
 _GENERATION: Final = re.compile(f"{GENERATION_DIR_PREFIX}([0-9]{{1,18}})")
@@ -63,7 +64,7 @@ class FileShareWitness:
     # The methods below run in the thread of the worker.
 
     def _check(self) -> tuple[Problem, ...]:
-        if not self._share.is_dir():
+        if not file_status.is_dir(self._share):
             return (error("witness_share_missing", where="share", share=self._share),)
         trial = self._share / f".trial-{secrets.token_hex(4)}"
         try:
@@ -98,7 +99,7 @@ class FileShareWitness:
     def _swap(self, expected: LightWitnessRecord | None, wanted: LightWitnessRecord) -> bool:
         if self._read() != expected:
             return False
-        if not self._path.is_dir():
+        if not file_status.is_dir(self._path):
             self._path.mkdir(exist_ok=True)
             try_fsync_directory(self._share)
         staging = self._path / f".new-{secrets.token_hex(8)}"
@@ -108,7 +109,7 @@ class FileShareWitness:
             try:
                 staging.rename(self._directory(wanted.generation))
             except OSError:
-                if self._directory(wanted.generation).is_dir():
+                if file_status.is_dir(self._directory(wanted.generation)):
                     return self._read() == wanted  # a retransmitted rename fails although the first one succeeded
                 raise
         finally:

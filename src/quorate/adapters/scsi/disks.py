@@ -20,6 +20,7 @@ from quorate.adapters.scsi.new_paths import set_udev_rule
 from quorate.adapters.scsi.reservations import KeyPattern
 from quorate.adapters.scsi.sg_device import SgDevice
 from quorate.adapters.scsi.silent_paths import WatchedPath
+from quorate.runtime import file_status
 
 MULTIPATHD_SOCKET: Final = "\0/org/kernel/linux/storage/multipathd"
 DISABLED_PATHS_DIRECTORY: Final = Path("/run/quorate/disabled-paths")
@@ -99,13 +100,13 @@ def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     `sysfs_path` is the disk's own sysfs directory. May raise DiskNotReservable.
     """
     mapping = _dm_uuid(sysfs_path)
-    if (sysfs_path / "partition").exists() or mapping.startswith("part"):
+    if file_status.exists(sysfs_path / "partition") or mapping.startswith("part"):
         raise DiskNotReservable(f"{disk} is a partition, and only a whole disk can be reserved")
     if mapping.startswith("LVM-"):
         raise DiskNotReservable(f"{disk} is a logical volume, and only its volume group can reserve the disks")
     if mapping.startswith("mpath-"):
         return sorted(sysfs_path.glob("slaves/*"))
-    if (sysfs_path / "dm").exists():
+    if file_status.exists(sysfs_path / "dm"):
         raise DiskNotReservable(f"{disk} is encrypted or built on other disks, and cannot be reserved")
     for holder in sysfs_path.glob("holders/*"):
         if _dm_uuid(holder).startswith("mpath-"):
@@ -232,12 +233,12 @@ class MultipathdClient:
 
     def keep_disabled(self, path: str) -> None:
         """Fail a path again if `disable` has failed it. Do nothing for any other path."""
-        if (self._markers / path).exists():
+        if file_status.exists(self._markers / path):
             self._send_command(f"fail path {path}")
 
     def enable(self, path: str) -> None:
         """Reinstate a multipath path that `disable` has failed. Do nothing for any other path."""
-        if (self._markers / path).exists():
+        if file_status.exists(self._markers / path):
             self._send_command(f"reinstate path {path}")
             (self._markers / path).unlink(missing_ok=True)
 

@@ -15,6 +15,7 @@ from typing import Final
 from quorate.adapters.scsi.commands import ReservationType, ScsiError, ScsiTransport
 from quorate.adapters.scsi.reservations import KeyPattern, ReservationClient
 from quorate.adapters.scsi.sg_device import SgDevice
+from quorate.runtime import file_status
 from quorate.runtime.command_lines import python_module_argv
 
 UDEV_RULES_DIRECTORY: Final = Path("/run/udev/rules.d")
@@ -38,7 +39,7 @@ def set_udev_rule(wwid: str, keys: KeyPattern | None, directory: Path = UDEV_RUL
         f'ACTION=="add", KERNEL=="sd*", ENV{{DEVTYPE}}=="disk", ENV{{ID_SERIAL}}=="{wwid}", '
         f'PROGRAM=="{program}", ENV{{QUORATE_NEW_PATH}}="1"\n'
     )
-    if not file.exists() or file.read_text() != rule:
+    if not file_status.exists(file) or file.read_text() != rule:
         directory.mkdir(exist_ok=True)
         file.with_suffix(".new").write_text(rule)
         file.with_suffix(".new").replace(file)

@@ -17,6 +17,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.security.users import UserCertificate
 from quorate.node.config.paths import FilePaths
+from quorate.runtime import file_status
 
 
 class Identity(Value, frozen=True, kw_only=True):
@@ -100,5 +101,5 @@ def load_saved_cluster(file_paths: FilePaths, identity: Identity) -> SavedCluste
 def save_cluster(file_paths: FilePaths, saved: SavedCluster) -> None:
     """Save the cluster configuration for the next start, if it has changed."""
     data = encode(saved)
-    if not file_paths.saved_cluster.exists() or file_paths.saved_cluster.read_bytes() != data:
+    if not file_status.exists(file_paths.saved_cluster) or file_paths.saved_cluster.read_bytes() != data:
         write_file_atomically(file_paths.saved_cluster, data)

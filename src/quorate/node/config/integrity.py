@@ -15,6 +15,7 @@ from quorate.model.problems import Problem, error
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import DecryptionError
+from quorate.runtime import file_status
 
 
 def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) -> tuple[Problem, ...]:
@@ -32,9 +33,9 @@ def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) 
     pki = file_paths.pki
     found += _check_ca(pki / key_names.NODE_CA_CERT_FILE)
     found += _check_pair(pki / key_names.NODE_CERT_FILE, pki / key_names.NODE_KEY_FILE)
-    if (pki / key_names.API_CERT_FILE).exists():
+    if file_status.exists(pki / key_names.API_CERT_FILE):
         found += _check_pair(pki / key_names.API_CERT_FILE, pki / key_names.API_KEY_FILE)
-    if (pki / key_names.USER_CA_CERT_FILE).exists():
+    if file_status.exists(pki / key_names.USER_CA_CERT_FILE):
         found += _check_ca(pki / key_names.USER_CA_CERT_FILE)
     return tuple(found)
 

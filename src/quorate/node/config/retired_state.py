@@ -12,6 +12,7 @@ from typing import Final
 from quorate.files.paths import fsync_directory
 from quorate.files.unit_permissions import block_units
 from quorate.node.config.paths import FilePaths
+from quorate.runtime import file_status
 
 ARCHIVE_PREFIX: Final = "retired-"
 
@@ -48,7 +49,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
 
 def _unused_path(directory: Path, name: str) -> Path:
     path, number = directory / name, 1
-    while path.exists():
+    while file_status.exists(path):
         number += 1
         path = directory / f"{name}.{number}"
     return path

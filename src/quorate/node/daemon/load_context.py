@@ -20,6 +20,7 @@ from quorate.node.context import NodeContext, key_prefix
 from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, load_versions
 from quorate.node.log import log
 from quorate.node.store_client import PrefixedStore, tls_context
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.telemetry import Measurements
 
@@ -43,7 +44,7 @@ def load_context(file_paths: FilePaths) -> NodeContext:
     membership = Membership(
         identity.node,
         timings_of(saved.cluster),
-        boot_id=file_paths.boot_id.read_text() if file_paths.boot_id.exists() else "",
+        boot_id=file_paths.boot_id.read_text() if file_status.exists(file_paths.boot_id) else "",
         new_incarnation=lambda: f"{identity.node}.{secrets.token_hex(6)}",
         now=boot_time_s(),
     )

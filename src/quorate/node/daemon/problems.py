@@ -31,6 +31,7 @@ from quorate.node.keys.certificate_renewal import check_certificate_not_before
 from quorate.node.quorum.fenced_pair import FencedPairTask
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 
 
@@ -102,7 +103,7 @@ class LocalProblemCollector(LocalValue):
             context.heard(),
             nodes=[spec.node for spec in nodes],
             voters=voters,
-            has_data=bool(own.weight) and not age.is_corrupt and context.file_paths.store.exists(),
+            has_data=bool(own.weight) and not age.is_corrupt and file_status.exists(context.file_paths.store),
             is_blocked=age.blocked_by is not None
             or self.light.has_forbidden_start
             or (age.is_corrupt and any(one.log and not one.silent for one in context.heard())),

@@ -24,6 +24,7 @@ from quorate.resources import (
     manifest_needs_subprocess,
 )
 from quorate.resources.loading.custom_types import TypeLoadError, custom_type_names, read_manifest_from_source
+from quorate.runtime import file_status
 from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 
@@ -116,7 +117,11 @@ class InstalledTypes:
         units = {
             unit.stem for directory in UNIT_DIRECTORIES for unit in directory.glob("*.service") if unit.stem[-1] != "@"
         }
-        files = (file for file in OCF_AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
+        files = (
+            file
+            for file in OCF_AGENT_DIRECTORY.glob("*/*")
+            if file_status.is_file(file) and not file.name.startswith(".")
+        )
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
         names = (*BUILT_IN_TYPES, *custom_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())

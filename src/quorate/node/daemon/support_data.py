@@ -29,6 +29,7 @@ from quorate.model.security.secret_rule import substrings_to_mask
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import DecryptionError, SecretKeys
 from quorate.ports.worker import Worker
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 from quorate.schema.support import (
@@ -127,7 +128,7 @@ class _Reader(LocalValue):
 
     def logs(self) -> Iterable[LogFile]:
         for path in sorted((*self._paths.log.glob("*.log"), *self._paths.log.glob("*.log.1"))):
-            if path.is_file() and not path.is_symlink():
+            if file_status.is_file(path) and not file_status.is_symlink(path):
                 yield LogFile(name=path.name, size_bytes=path.stat().st_size)
         now_us = time.time_ns() // 1000
         if _own_journal(now_us, 1):

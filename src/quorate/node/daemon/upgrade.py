@@ -20,6 +20,7 @@ from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
@@ -46,7 +47,7 @@ def installed_python_path(running: Path) -> str:
     installed interpreter, because root will execute it.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
-    if not installed.exists():
+    if not file_status.exists(installed):
         return sys.executable
     if why := writable_file_problem(str(installed)):
         raise UpgradeRefused(why)

@@ -21,6 +21,7 @@ from quorate.node.context import NodeContext
 from quorate.node.daemon.decisions.loop import DaemonStateMachine
 from quorate.node.log import log
 from quorate.ports.store import RevisionCompacted, StoreError, StoreUnavailable
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -79,7 +80,7 @@ class Watcher:
         if self._is_replaced(snapshot):
             raise StoreUnavailable("the member that responded has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
-        if not formed.exists():  # from now on, a missing data directory means data loss
+        if not file_status.exists(formed):  # from now on, a missing data directory means data loss
             await in_thread(write_file_atomically, formed, self._context.identity.cluster_id.encode())
         self._decisions.on_full_read(snapshot.position, snapshot.items, sent_at)
         self._notify(None)
@@ -105,7 +106,7 @@ class Watcher:
         If this node has read cluster data before, write nothing and log a warning: etcd has been wiped or replaced.
         """
         file_paths, saved = self._context.file_paths, self._context.saved_cluster
-        if file_paths.cluster_formed.exists():
+        if file_status.exists(file_paths.cluster_formed):
             log.warning(
                 "replication",
                 detail="the cluster database holds nothing of this cluster, which has had one; nothing is written",

@@ -32,6 +32,7 @@ from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 from quorate.wire.sentinel_channel import RestartProcess, RunProcess, StopProcess
 
@@ -115,7 +116,7 @@ def archive_directory(data_dir: Path, never_voted: Path) -> str:
     Only the newest `MAX_ARCHIVED_DATA_DIRS` archives are kept. If the marker file `never_voted` exists, the member was
     only a learner, and its directory is deleted instead.
     """
-    if never_voted.exists():
+    if file_status.exists(never_voted):
         shutil.rmtree(data_dir)
         never_voted.unlink()
         return "the directory of the removed etcd member was deleted, because the member never had a vote"
@@ -181,17 +182,19 @@ class LocalMember:
         `election_ms` replaces the election timeout of the profile, unless it is 0.
         """
         first = bool(own.votes) and not any(spec.votes for spec in nodes if spec.node != own.node)
-        if not self.data_dir.exists():
+        if not file_status.exists(self.data_dir):
             if not first:
                 return False
-            if self._file_paths.cluster_formed.exists():
+            if file_status.exists(self._file_paths.cluster_formed):
                 log.info(
                     "database member",
                     detail=f"{self.data_dir} is missing, although the cluster has data; restore it. The etcd "
                     "member is not started",
                 )
                 return False
-        settings = self._settings(own, ((member_name(own.node), self._peer(own)),), new=not self.data_dir.exists())
+        settings = self._settings(
+            own, ((member_name(own.node), self._peer(own)),), new=not file_status.exists(self.data_dir)
+        )
         self._run(replace(settings, election_ms=election_ms or settings.election_ms))
         return True
 
@@ -255,7 +258,7 @@ class LocalMember:
 
     async def _set_data_aside(self) -> None:
         await self.stop()
-        if self.data_dir.exists():
+        if file_status.exists(self.data_dir):
             log.info("database member", detail=await in_thread(archive_directory, self.data_dir, self._never_voted))
         self._on_archived()
 
@@ -313,7 +316,7 @@ class LocalMember:
         return (
             self._has_voter_slot()
             or bool(self._view.node_intent(self._identity.node).rebuild)
-            or self.data_dir.exists()
+            or file_status.exists(self.data_dir)
         )
 
     def _inputs(self) -> object:
@@ -330,7 +333,7 @@ class LocalMember:
         self._missed = self._missed + 1 if mine is None else 0
         if mine is None and self._view.node_intent(spec.node).stopping:
             return "this node keeps its data while it is stopped, because the voters may never return"
-        if mine is None and self.data_dir.exists():
+        if mine is None and file_status.exists(self.data_dir):
             return await self._archive_directory() if self._missed >= MEMBER_ABSENCE_THRESHOLD else ""
         if mine is None and not spec.vote_pending:
             self._is_abandoned = False
@@ -352,7 +355,7 @@ class LocalMember:
             self._start(spec, self._initial_cluster(spec, added.members), new=False)
             return ""
         if mine.isLearner:
-            if not (self.data_dir / "member" / "wal").exists():
+            if not file_status.exists(self.data_dir / "member" / "wal"):
                 # A new member refuses to start with an outdated member list, and a member may have been removed since
                 # the last start.
                 self._start(spec, self._initial_cluster(spec, members), new=False)

@@ -41,6 +41,7 @@ from quorate.node.etcd.port_check import PortConflictDetector
 from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -165,7 +166,7 @@ class MemberHealthTask:
         self._silent_from = size if self._silent_from is None else min(size, self._silent_from)
         if not self._health.has_failed(self._now()) or self._lost_changes() or self._age.damage:
             return
-        if not (file_paths.store / member_name(self._node)).exists():
+        if not file_status.exists(file_paths.store / member_name(self._node)):
             self._age.mark_corrupt("its data directory is missing")
         elif damage := find_corruption(await in_thread(_tail, self._log, self._silent_from)):
             self._silent_from = None

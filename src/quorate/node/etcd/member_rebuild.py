@@ -18,6 +18,7 @@ from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.rollback_guard import RollbackGuard
 from quorate.node.etcd.temporary_member import fetch_members
 from quorate.node.log import log
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -77,7 +78,7 @@ class MemberRebuildTask:
                 can_resync_member(one, self._age.last_seen_log(other.node)) for one in heard
             )
 
-        if "etcd" in context.processes and not self._member.data_dir.exists():
+        if "etcd" in context.processes and not file_status.exists(self._member.data_dir):
             await self._member.stop()  # the resync of a previous daemon, which would keep `other` the leader
         members = await fetch_members(context.file_paths, other, urls, MEMBER_LIST_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():

@@ -16,6 +16,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.security.shared_keys import KeyRotationProgress, NodeKeys, SharedKeys, split_pem_bundle
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.keys.node_certificate import issue_node_certificate
+from quorate.runtime import file_status
 
 ROTATION_STATUS_FILE: Final = "key_progress.json"
 PENDING_KEYS_FILE: Final = "coming.json"
@@ -170,7 +171,7 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     }
     for name, content in files.items():
         path = directory / name
-        if not path.exists() or path.read_bytes() != content:
+        if not file_status.exists(path) or path.read_bytes() != content:
             write_file_atomically(path, content, mode=0o644 if name.endswith(".pem") else 0o600)
     if held.coming is None:
         (directory / PENDING_KEYS_FILE).unlink(missing_ok=True)
@@ -178,7 +179,7 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
 
 def _read_pending_keys(directory: Path) -> SharedKeys | None:
     path = directory / PENDING_KEYS_FILE
-    return decode(path.read_bytes(), SharedKeys, str(path)) if path.exists() else None
+    return decode(path.read_bytes(), SharedKeys, str(path)) if file_status.exists(path) else None
 
 
 def _merged_certificates(*bundles: str) -> str:

@@ -10,6 +10,7 @@ from quorate.model.base import CorruptData, decode, encode
 from quorate.model.cluster.fenced_pair import PairTicket, SurvivorRecord
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.paths import FilePaths
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 
 
@@ -27,7 +28,7 @@ class PairState:
         with contextlib.suppress(FileNotFoundError, CorruptData):
             ticket = decode(file_paths.pair_ticket.read_bytes(), PairTicket)
             self.ticket = ticket if ticket.boot_id == boot_id else None
-        if file_paths.pair_survivor.exists():
+        if file_status.exists(file_paths.pair_survivor):
             self.save_ticket(None)
             with contextlib.suppress(CorruptData):
                 self.survivor = decode(file_paths.pair_survivor.read_bytes(), SurvivorRecord)

@@ -21,6 +21,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
 from quorate.node.etcd.temporary_member import fetch_members, initial_cluster_peers, issue_temporary_member_cert
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
@@ -83,7 +84,7 @@ class TemporaryMemberRunner:
         context.send_to_sentinel(channel.StopProcess(PROCESS_NAME))
         if not context.processes or PROCESS_NAME in context.processes:
             return  # the next call checks again
-        if self._directory.exists():
+        if file_status.exists(self._directory):
             for spec in context.nodes():
                 if spec.node != context.node:
                     self._set_address(spec, owned=False)

@@ -26,6 +26,7 @@ from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, start_permission_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, sort_for_termination
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import AddressHandle, CgroupHandle, Handle, ProcessHandle, UnitHandle
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
@@ -171,7 +172,7 @@ class Freezer:
             case CgroupHandle(folder=directory):
                 return Path(directory).is_relative_to(self._group)
             case UnitHandle(unit=unit, may_freeze=True):
-                if start_permission_path(unit).exists():
+                if file_status.exists(start_permission_path(unit)):
                     self._forbidden.add(held)
                     forbid_start(unit)
                 self._frozen_units.add(held)

@@ -27,6 +27,7 @@ from quorate.files.cgroups import destroy_cgroup
 from quorate.files.unit_permissions import forbid_start, kill_unit_and_forbid_start, stop_list_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.runtime import file_status
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.handles import (
@@ -277,7 +278,7 @@ def boot_id(path: Path) -> str:
 
     The ID is kept in a file that a reboot removes. The random part distinguishes lab nodes that share a kernel.
     """
-    if not path.exists():
+    if not file_status.exists(path):
         kernel = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
         path.write_text(f"{kernel}.{os.urandom(4).hex()}")
     return path.read_text()

@@ -20,6 +20,7 @@ from typing import Final
 
 from quorate.adapters.program_cgroups import RESOURCE_HOSTS_CGROUP, is_delegated
 from quorate.files.cgroups import cgroup_directory, cgroup_of
+from quorate.runtime import file_status
 
 NODE_CGROUP_NAME, RESOURCES_CGROUP_NAME, TOOLS_CGROUP_NAME = "node", "resources", "tools"
 """The names of the cgroups."""
@@ -62,7 +63,7 @@ class NodeCgroups:
     @property
     def has_weights(self) -> bool:
         """True if the kernel distributes CPU time between the cgroups by weight."""
-        return (self.node / "cpu.weight").exists()
+        return file_status.exists(self.node / "cpu.weight")
 
 
 def create_node_cgroups() -> NodeCgroups:
@@ -74,7 +75,7 @@ def create_node_cgroups() -> NodeCgroups:
     if not (name := cgroup_of()):
         raise CgroupsUnavailable("this kernel does not have cgroup v2")
     own = cgroup_directory(name)
-    if own.name == NODE_CGROUP_NAME and NodeCgroups(own.parent).hosts.is_dir():
+    if own.name == NODE_CGROUP_NAME and file_status.is_dir(NodeCgroups(own.parent).hosts):
         return NodeCgroups(own.parent)
     if not is_delegated(own):
         raise CgroupsUnavailable(f"the cgroup {own} is not delegated to this node")

@@ -31,6 +31,7 @@ from quorate.node.sentinel.processes import (
     ChildProcessTable,
     SavedChildProcess,
 )
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.proxy import Proxy
@@ -93,7 +94,7 @@ class ProcessSupervisor:
             return None
         if not groups.has_weights:
             log(f"the daemon and etcd have no CPU weight: {groups.top} does not have the controller for it")
-        if not (groups.resources / "cgroup.kill").exists():
+        if not file_status.exists(groups.resources / "cgroup.kill"):
             self.cannot_suspend = "the kernel is older than Linux 5.14"
         return None if self.cannot_suspend else groups.resources
 

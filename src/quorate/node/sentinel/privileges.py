@@ -20,6 +20,7 @@ from quorate.adapters.process import capabilities, syscalls
 from quorate.files.mounts import is_root_mount_shared
 from quorate.node.config.console_user import console_uid_and_gid
 from quorate.node.hardening import log
+from quorate.runtime import file_status
 
 if TYPE_CHECKING:
     from quorate.node.config.paths import FilePaths
@@ -108,7 +109,7 @@ class PrivilegeDropper:
             _make_read_only(root)
             syscalls.pivot_root(str(root))
             # Check that the files are visible. Without them, etcd fails to start, or starts without its data.
-            linked = (path for pattern in _LINKS for path in data.glob(pattern) if path.is_symlink())
+            linked = (path for pattern in _LINKS for path in data.glob(pattern) if file_status.is_symlink(path))
             for path in (*needed, data, *linked):
                 path.stat()
         except OSError:
@@ -128,14 +129,14 @@ def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
 
 def _paths_in(argv: Iterable[str]) -> list[Path]:
     values = (argument.partition("=")[2] if argument.startswith("--") else argument for argument in argv)
-    return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
+    return [path for path in map(Path, values) if path.is_absolute() and file_status.exists(path)]
 
 
 def _code_directories() -> list[Path]:
     names = (sys.prefix, sys.base_prefix, os.path.realpath(sys.base_prefix), *sys.path)
     found = list[Path]()
     for path in sorted({Path(name) for name in names if name.startswith("/") and name != "/"}):
-        if path.is_dir() and not any(path.is_relative_to(outer) for outer in (*map(Path, _SYSTEM), *found)):
+        if file_status.is_dir(path) and not any(path.is_relative_to(outer) for outer in (*map(Path, _SYSTEM), *found)):
             found.append(path)
     return found
 
@@ -150,17 +151,17 @@ def _drop_capabilities(numbers: Iterable[int]) -> None:
 
 
 def _bind_system_path(root: Path, path: Path) -> None:
-    if path.is_symlink():  # for example /lib, if it is a link to usr/lib
+    if file_status.is_symlink(path):  # for example /lib, if it is a link to usr/lib
         mounted_path = _path_below(root, path)
         mounted_path.parent.mkdir(parents=True, exist_ok=True)
         mounted_path.symlink_to(path.readlink())
-    elif path.exists():
+    elif file_status.exists(path):
         _make_read_only(_bind_mount(root, path))
 
 
 def _bind_mount(root: Path, path: Path, flags: int = 0) -> Path:
     mounted_path = _path_below(root, path)
-    if path.is_dir():
+    if file_status.is_dir(path):
         mounted_path.mkdir(parents=True, exist_ok=True)
     else:
         mounted_path.parent.mkdir(parents=True, exist_ok=True)

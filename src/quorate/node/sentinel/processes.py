@@ -21,6 +21,7 @@ from quorate.adapters.process.proc import process_state
 from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
+from quorate.runtime import file_status
 from quorate.runtime.process_setup import (
     TOOLS_CGROUP_ENV_VAR,
     daemon_environment,
@@ -234,7 +235,7 @@ class ChildProcessTable:
         path = self._log / f"{child.name}.log"
         try:
             self._log.mkdir(parents=True, exist_ok=True)
-            if path.exists() and path.stat().st_size > MAX_LOG_BYTES:
+            if file_status.exists(path) and path.stat().st_size > MAX_LOG_BYTES:
                 path.replace(rotated_log_path(path))
         except OSError as problem:
             log(f"{path}: {problem}")

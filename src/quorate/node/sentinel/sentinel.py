@@ -52,6 +52,7 @@ from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.node.sentinel.watchdog import WatchdogFeeder
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import RESTART_EXIT_STATUS
 from quorate.wire import seen_logs
@@ -539,7 +540,7 @@ class Sentinel:
 
 
 def _read_options(file_paths: FilePaths) -> dict[str, object]:
-    return tomllib.loads(file_paths.settings.read_text()) if file_paths.settings.exists() else {}
+    return tomllib.loads(file_paths.settings.read_text()) if file_status.exists(file_paths.settings) else {}
 
 
 def main() -> int:
@@ -551,7 +552,7 @@ def main() -> int:
     if DRY_RUN_OPTION in sys.argv:
         dry_run_resume(file_paths, boot_time_s())
         return 0
-    if not file_paths.identity.exists():
+    if not file_status.exists(file_paths.identity):
         log(
             f"this machine is not a node, because {file_paths.identity} is missing: run 'quorate cluster create' or "
             "'quorate node join'"

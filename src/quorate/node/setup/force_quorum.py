@@ -63,6 +63,7 @@ from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import start_child_program, stop_child_program
 from quorate.runtime.process_setup import etcd_environment, set_proxy_environment
 from quorate.runtime.proxy import Proxy
@@ -264,7 +265,7 @@ def _install(draft: Path, data_dir: Path) -> None:
         data_file_path(draft).parent.glob("*.snap")
     ):  # further members would get only the new log, without the keys
         raise UnreadableDataFile("etcd has written no snapshot")
-    if data_dir.exists():
+    if file_status.exists(data_dir):
         learner_marker_path(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest
         archive_directory(data_dir, learner_marker_path(data_dir))
     draft.rename(data_dir)

@@ -21,6 +21,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import archived_etcd_data_dirs, learner_marker_path, member_name
 from quorate.node.etcd.rollback_guard import member_block_marker_path
 from quorate.node.hardening import acquire_process_lock
+from quorate.runtime import file_status
 
 
 class ForceQuorumPlan(LocalValue):
@@ -73,18 +74,18 @@ def build_force_quorum_plan(file_paths: FilePaths, without: tuple[str, ...]) -> 
     own = next((spec for spec in saved_cluster.nodes if spec.node == identity.node), None)
     data = file_paths.store / member_name(identity.node)
     seed = _find_seed_directory(data, own) if own is not None and saved_cluster.quorum.model != "disk_only" else None
-    if own is None or not (seed or (own.votes and data.is_dir())):
+    if own is None or not (seed or (own.votes and file_status.is_dir(data))):
         problems.append(error("no_store_member", where=str(data), node=identity.name))
     lost, quorum_lost, named = _lost_voters(saved_cluster, identity, without)
     problems += named
     light = saved_cluster.quorum.kind in LIGHT_WITNESS_STORAGE_KINDS
-    lacks_right = saved_cluster.quorum.model == "fenced_pair" and not file_paths.pair_survivor.exists()
-    if not (lost or quorum_lost or seed or light or lacks_right or member_block_marker_path(data).exists()):
+    lacks_right = saved_cluster.quorum.model == "fenced_pair" and not file_status.exists(file_paths.pair_survivor)
+    if not (lost or quorum_lost or seed or light or lacks_right or file_status.exists(member_block_marker_path(data))):
         problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:
         raise Refused(problems)
     witness_lost = light and "quorum" in {name.casefold() for name in without}
-    written = [path for path in (data_file_path(seed or data), file_paths.read_position) if path.exists()]
+    written = [path for path in (data_file_path(seed or data), file_paths.read_position) if file_status.exists(path)]
     data_at_s = min(path.stat().st_mtime for path in written or [data])
     plan = ForceQuorumPlan(
         identity,
@@ -106,8 +107,10 @@ def _find_seed_directory(data: Path, own: NodeSpec) -> Path | None:
     """Return the etcd data directory from which to rebuild this node's member, or None if no rebuild is needed."""
     if own.votes or not own.weight:
         return data if has_mismatched_wal(data) else None
-    directories = [*archived_etcd_data_dirs(data), *(() if learner_marker_path(data).exists() else (data,))]
-    voted = next((directory for directory in reversed(directories) if data_file_path(directory).exists()), None)
+    directories = [*archived_etcd_data_dirs(data), *(() if file_status.exists(learner_marker_path(data)) else (data,))]
+    voted = next(
+        (directory for directory in reversed(directories) if file_status.exists(data_file_path(directory))), None
+    )
     with contextlib.suppress(UnreadableDataFile):
         if voted is not None and read_applied_index(data) > read_applied_index(voted):
             return data  # the node had returned, and was catching up without a vote

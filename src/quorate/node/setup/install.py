@@ -24,6 +24,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import ARCHIVE_PREFIX
 from quorate.node.config.settings import render_settings
 from quorate.node.etcd.release_check import check_etcd
+from quorate.runtime import file_status
 
 PORT_SETTING_KEYS: Final = {
     "api": "api_port",
@@ -118,7 +119,7 @@ def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict
             )
         elif not 0 < port < 65536:
             problems.append(error("port_range", where=f"port.{name}", port=port))
-        elif file_paths.settings.exists() and ports[key] != port:
+        elif file_status.exists(file_paths.settings) and ports[key] != port:
             problems.append(
                 error(
                     "port_contradicts_settings",
@@ -167,7 +168,7 @@ def _move_identity(staged: Path, file_paths: FilePaths) -> None:
         staged.rename(file_paths.identity)
         fsync_directory(file_paths.state)
     except BaseException:
-        if not staged.exists():
+        if not file_status.exists(staged):
             file_paths.identity.rename(staged)
         raise
 
@@ -180,11 +181,11 @@ def staging_directory(file_paths: FilePaths) -> Path:
 def partial_install_files(file_paths: FilePaths) -> tuple[Path, ...]:
     """Return the files left behind by an interrupted installation. The result is empty if this machine is a node."""
     staging = staging_directory(file_paths)
-    if file_paths.identity.exists() or not staging.exists():
+    if file_status.exists(file_paths.identity) or not file_status.exists(staging):
         return ()
     moved = (
         tuple(file_paths.state / name for name in FILES_INSTALLED_FIRST)
-        if (staging / MOVE_STARTED_MARKER_FILE).exists()
+        if file_status.exists(staging / MOVE_STARTED_MARKER_FILE)
         else ()
     )
     return (*moved, staging)
@@ -192,7 +193,7 @@ def partial_install_files(file_paths: FilePaths) -> tuple[Path, ...]:
 
 def _undo(file_paths: FilePaths) -> None:
     for path in partial_install_files(file_paths):
-        if path.is_dir():
+        if file_status.is_dir(path):
             shutil.rmtree(path, ignore_errors=True)
         else:
             with contextlib.suppress(OSError):  # the disk accepts no more writes; nobody reads the remaining files
@@ -209,7 +210,7 @@ def _stage(staging: Path, installation: NodeInstallation) -> None:
 
 @contextlib.contextmanager
 def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterator[None]:
-    if file_paths.settings.exists():
+    if file_status.exists(file_paths.settings):
         yield
         return
     defaults = node_settings.Settings()
@@ -224,6 +225,6 @@ def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterat
 
 def _unusable(file_paths: FilePaths, problem: OSError) -> Problem:
     directory, why = str(file_paths.state), problem.strerror or problem
-    if file_paths.identity.exists():  # the move of the identity file could not be undone
+    if file_status.exists(file_paths.identity):  # the move of the identity file could not be undone
         return error("node_partly_installed", where=directory, directory=directory, problem=why)
     return error("state_directory_unusable", where=directory, directory=directory, problem=why)

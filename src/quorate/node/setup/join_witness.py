@@ -27,6 +27,7 @@ from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
 from quorate.node.setup.join import load_or_create_key, parse_join_token
 from quorate.node.witness.files import WitnessDirectory, read_witness_settings, witness_root
+from quorate.runtime import file_status
 from quorate.wire.join_token import JoinToken
 
 FIRST_WITNESS_PEER_PORT: Final = 7422
@@ -94,7 +95,7 @@ def _install(
     if problems := _response_problems(response):
         raise Refused(problems)
     directory = WitnessDirectory(witness_root(file_paths) / response.cluster_id)
-    if directory.record_path.exists():
+    if file_status.exists(directory.record_path):
         where, cluster, cluster_id = str(directory.path), response.cluster_name, response.cluster_id
         raise Refused([error("witness_already", where=where, cluster=cluster, cluster_id=cluster_id)])
     pki.write_pem_files(

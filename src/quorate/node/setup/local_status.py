@@ -18,6 +18,7 @@ from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.config.settings import load
 from quorate.node.etcd.release_check import check_etcd_installed
 from quorate.node.hardening import is_locked
+from quorate.runtime import file_status
 
 
 class MachineState(enum.IntEnum):
@@ -68,7 +69,7 @@ def local_state(file_paths: FilePaths) -> LocalState:
     except Refused as refused:
         problems += refused.problems
     state = MachineState.NOT_CONFIGURED
-    if file_paths.identity.exists():
+    if file_status.exists(file_paths.identity):
         state = MachineState.RUNNING if is_locked(file_paths.sentinel_lock) else MachineState.NOT_RUNNING
     elif missing := _missing_etcd_problem(file_paths):
         state = MachineState.NOT_INSTALLED
@@ -109,7 +110,7 @@ def clean_up_node_state(file_paths: FilePaths, *, force: bool) -> Path | None:
         raise Refused([error("node_runs", where=where)])
     state = local_state(file_paths)
     previous = archived_states(file_paths)
-    if not file_paths.state.is_dir() or all(entry in previous for entry in file_paths.state.iterdir()):
+    if not file_status.is_dir(file_paths.state) or all(entry in previous for entry in file_paths.state.iterdir()):
         return None
     if not force:
         if not state.number:

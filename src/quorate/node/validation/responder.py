@@ -24,6 +24,7 @@ from quorate.node.validation.probes import ProbeListener, send_probes
 from quorate.node.validation.protocol import MAX_LINE_BYTES, ListeningMessage
 from quorate.node.validation.shared_disks import ReservationTest, disk_busy_reasons, reservation_keys
 from quorate.node.validation.shared_locks import LockTest
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 from quorate.schema.probes import ProbePlan
 from quorate.schema.validation import MachineInventory
@@ -134,7 +135,9 @@ async def storage_problems(path: str) -> tuple[Problem, ...]:
 
     A directory must support file locks, and a disk SCSI reservations. The check leaves nothing behind.
     """
-    kind: QuorumStorageKind = "block_device" if await in_thread(Path(path).is_block_device) else "directory"
+    kind: QuorumStorageKind = (
+        "block_device" if await in_thread(file_status.is_block_device, Path(path)) else "directory"
+    )
     return await quorum_storage_problems(kind, path, timeout_s=SHARED_STORAGE_TEST_TIMEOUT_S)
 
 
@@ -145,7 +148,7 @@ def _measure_fsync_latency_ms(file_paths: FilePaths) -> float:
     file cannot be written.
     """
     directory = file_paths.state
-    while not directory.is_dir():
+    while not file_status.is_dir(directory):
         directory = directory.parent
     try:
         with tempfile.TemporaryFile(dir=directory) as file:

@@ -17,6 +17,7 @@ from quorate.adapters.quorum_storage.block_device import RENEWAL_COUNTER_MODULUS
 from quorate.adapters.scsi.commands import ReservationConflict, ScsiError
 from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
+from quorate.runtime import file_status
 from quorate.schema.validation import ReservationTestResult
 
 SCSI_COMMAND_TIMEOUT_S: Final = 5.0
@@ -37,7 +38,7 @@ def open_disk_shared(disk: str) -> Disk:
 
 def disk_busy_reasons(paths: Iterable[str]) -> dict[str, str]:
     """Map each block device in `paths` to the reason why it is in use, or to "" if it is unused."""
-    return {path: disk_busy_reason(path) for path in paths if Path(path).is_block_device()}
+    return {path: disk_busy_reason(path) for path in paths if file_status.is_block_device(Path(path))}
 
 
 def disk_busy_reason(disk: str, open_disk: Callable[[str], Disk] = open_disk_exclusively) -> str:
@@ -57,7 +58,7 @@ def disk_busy_reason(disk: str, open_disk: Callable[[str], Disk] = open_disk_exc
 
 def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
     """Map each path to the key of its SCSI reservation, or to "" if it is not a reserved block device."""
-    return {path: reservation_key(path) if Path(path).is_block_device() else "" for path in paths}
+    return {path: reservation_key(path) if file_status.is_block_device(Path(path)) else "" for path in paths}
 
 
 def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_disk_shared) -> str:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.directory import try_lock
+from quorate.runtime import file_status
 from quorate.schema.validation import LockTestResult
 
 LOCK_FILE_PREFIX: Final = ".quorate-validation-"
@@ -36,7 +37,7 @@ class LockTest:
 
     def try_acquire(self) -> dict[str, LockTestResult]:
         """Try to take the locks that another machine holds, and return the outcome for each."""
-        return {path: _attempt(file) for path, file in self._files.items() if file.parent.is_dir()}
+        return {path: _attempt(file) for path, file in self._files.items() if file_status.is_dir(file.parent)}
 
     def close(self) -> None:
         """Release the locks, and delete the files that this machine has created."""

@@ -17,6 +17,7 @@ from quorate.model.quorum.witness_host import WitnessCertificates, WitnessHostSt
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import renewal_reason
+from quorate.runtime import file_status
 
 ARCHIVED_DIRECTORY_SUFFIX = ".retired"
 
@@ -94,7 +95,7 @@ class WitnessDirectory(LocalValue):
     def archive_data(self, member: int) -> None:
         """Rename the data directory of a removed etcd member, so that it is never used again."""
         directory = self.data_dir(member)
-        if directory.exists():
+        if file_status.exists(directory):
             directory.rename(directory.with_name(directory.name + ARCHIVED_DIRECTORY_SUFFIX))
 
 
@@ -139,7 +140,7 @@ def find_witness_directory(file_paths: FilePaths, cluster: str) -> WitnessDirect
 def archive_directory(directory: WitnessDirectory) -> Path:
     """Archive a cluster's directory, so that this machine is no longer its witness host. Return the new path."""
     number = 1
-    while (kept := directory.path.with_name(f"{directory.path.name}.left-{number}")).exists():
+    while file_status.exists(kept := directory.path.with_name(f"{directory.path.name}.left-{number}")):
         number += 1
     directory.record_path.rename(
         directory.record_path.with_suffix(".left")

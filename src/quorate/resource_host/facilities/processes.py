@@ -32,6 +32,7 @@ from quorate.files.mounts import is_root_mount_shared
 from quorate.model.text.error_lines import FAILED_START_WINDOW_S, MAX_SEARCHED_LINES, error_lines
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
@@ -446,7 +447,7 @@ async def _find_parent() -> Path | None:
     unit = next((group for group in (own, *own.parents) if group.suffix == ".service"), None)
     if unit is None or os.geteuid() != 0 or not systemd.is_booted_with_systemd() or not is_root_mount_shared():
         return None
-    if not (cgroup_directory(str(unit)) / "cgroup.kill").exists():  # cgroup v1, or a kernel before 5.14
+    if not file_status.exists(cgroup_directory(str(unit)) / "cgroup.kill"):  # cgroup v1, or a kernel before 5.14
         return None
     needed = {"KillMode": "mixed", "SendSIGKILL": "yes", "Delegate": "yes", "MainPID": str(os.getppid())}
     try:

@@ -17,6 +17,7 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.paths import create_directory, write_file
 from quorate.files.start_markers import START_MARKER_SUFFIX, resources_with_start_marker, volatile_marker_path
 from quorate.model.base import CorruptData, Value, decode, encode, replace
+from quorate.runtime import file_status
 from quorate.wire.host_channel import Open
 
 AgentAction = Literal["probe", "stop if found", "undo"]
@@ -93,7 +94,7 @@ class StartMarkerStore:
         with contextlib.suppress(OSError, ValueError):
             renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())
         for resource_id in resources_with_start_marker(self._directory):
-            marker = self.read(resource_id) if self._volatile_path(resource_id).exists() else None
+            marker = self.read(resource_id) if file_status.exists(self._volatile_path(resource_id)) else None
             if (
                 marker is not None
                 and (marker.host == self._host or marker.process[0] == renamed)

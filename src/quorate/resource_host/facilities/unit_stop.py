@@ -13,6 +13,7 @@ from typing import Final
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
 from quorate.files.unit_permissions import forbid_start, stop_list_path
+from quorate.runtime import file_status
 
 UNIT_STOP_RETRY_INTERVAL_S: Final = 1.0
 
@@ -35,7 +36,7 @@ async def stop_and_verify_unit(unit: str) -> None:
             was_running.touch()
             await systemd.stop_units(member)
         status = await systemd.unit_status(member)
-        if status.runs or (status.stop_has_failed and was_running.exists()):
+        if status.runs or (status.stop_has_failed and file_status.exists(was_running)):
             raise SystemdFailed(
                 f"the stop of {member} has failed; see journalctl -u {member}, remove what the unit has left, "
                 f"and then run: systemctl reset-failed {member}"

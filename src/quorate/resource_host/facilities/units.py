@@ -30,6 +30,7 @@ from quorate.model.text.error_lines import FAILED_START_WINDOW_S, error_lines
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.unit_stop import stop_and_verify_unit
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
@@ -80,7 +81,8 @@ class SystemdUnitManager(Units):
     async def missing(self, unit: str) -> str:
         if not systemd.is_booted_with_systemd():
             return "systemd does not run on this node"
-        return "" if (await self._status(unit)).exists else f"this node has no systemd unit {unit}"
+        status = await self._status(unit)
+        return "" if status.exists else f"this node has no systemd unit {unit}"
 
     @override
     async def unusable(self, unit: str) -> str:
@@ -173,7 +175,7 @@ class SystemdUnitManager(Units):
         self._stop_watching(unit)
         if not systemd.is_booted_with_systemd():
             return
-        if not stop_list_path(unit).exists():
+        if not file_status.exists(stop_list_path(unit)):
             members = self._members.get(unit) or (await self._examine(unit))[1].members
             try:
                 await systemd.stop_units(*members)

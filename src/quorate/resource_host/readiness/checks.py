@@ -42,6 +42,7 @@ from quorate.resource_host.type_code import call_type_method, sanitize_report_te
 from quorate.resources import UnknownType, canonical_built_in_name, find_type
 from quorate.resources.program_checks import check_program
 from quorate.resources.server_ports import try_bind
+from quorate.runtime import file_status
 from quorate.sdk.facilities import CannotStart, Program
 
 EXIT_NOT_CHECKED: Final = 77
@@ -259,4 +260,4 @@ async def _config_test(
 
 def _missing_paths(arguments: Sequence[str]) -> list[str]:
     """Return the arguments that name no file. A test may fail silently because they are on the group's disk."""
-    return [word for word in arguments if word.startswith("/") and not Path(word).exists()]
+    return [word for word in arguments if word.startswith("/") and not file_status.exists(Path(word))]

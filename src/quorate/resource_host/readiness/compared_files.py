@@ -19,6 +19,7 @@ from quorate.files.paths import locate_file, open_regular_file
 from quorate.model.base import LocalValue
 from quorate.model.resources.readiness import PACKAGE_ITEM_PREFIX, ComparedItem
 from quorate.model.text.formatting import printable_text
+from quorate.runtime import file_status
 
 MAX_FILES: Final = 500
 MAX_READ_BYTES: Final = 16 << 20
@@ -100,7 +101,7 @@ def _is_excluded(path: str, excluded: Collection[str]) -> bool:
 def _files(root: str, excluded: Collection[str]) -> Iterator[str]:
     if _is_excluded(root, excluded):
         return
-    if not Path(root).is_dir():
+    if not file_status.is_dir(Path(root)):
         yield root
     for directory, subdirectories, names in os.walk(root.rstrip("/") or "/"):
         subdirectories[:] = (one for one in subdirectories if not _is_excluded(str(Path(directory, one)), excluded))
@@ -110,7 +111,7 @@ def _files(root: str, excluded: Collection[str]) -> Iterator[str]:
 def _add_file(found: dict[str, ComparedItem], path: str, files: Collection[str], key: bytes) -> bytes:
     """Add a file's digest to `found`. Return the beginning of its content, in which other paths may be named."""
     with contextlib.suppress(OSError):  # it is gone, is no regular file, or is behind a user's symlink
-        if Path(path).is_symlink() and (target := os.path.realpath(path)) in files:
+        if file_status.is_symlink(Path(path)) and (target := os.path.realpath(path)) in files:
             # The target has its own digest, and one change should be reported once.
             status, content, compared = os.lstat(path), b"", os.fsencode(target)
         else:

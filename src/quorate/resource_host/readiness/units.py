@@ -16,6 +16,7 @@ from quorate.files.paths import read_head
 from quorate.model.base import LocalValue
 from quorate.model.resources.node_check import NodeCheck
 from quorate.resources.program_checks import check_program
+from quorate.runtime import file_status
 
 _PROPERTIES: Final = (
     *("ExecStart", "ExecStartPre", "User", "Group", "DynamicUser", "RootDirectory", "RootImage", "WorkingDirectory"),
@@ -70,7 +71,7 @@ class Unit(LocalValue):
             entries += shlex.split(self.settings["Environment"])
         for path in self._environment_files:
             with contextlib.suppress(OSError, ValueError):
-                lines = Path(path).read_text(errors="replace").splitlines() if Path(path).is_file() else []
+                lines = Path(path).read_text(errors="replace").splitlines() if file_status.is_file(Path(path)) else []
                 entries += (" ".join(shlex.split(line)) for line in lines if re.match(r"\s*\w+=", line))
         return dict(entry.split("=", 1) for entry in entries if "=" in entry)
 
@@ -158,7 +159,7 @@ def _read(path: str) -> bytes:
 
 
 def _exists(path: str) -> bool:
-    return os.path.exists(path)  # noqa: PTH110 - unlike that of `Path`, this function raises no error
+    return os.path.exists(path)  # noqa: PTH110 - an error counts as a missing file
 
 
 async def read_unit(name: str) -> Unit:

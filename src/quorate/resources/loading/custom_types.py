@@ -29,6 +29,7 @@ from quorate.model.base import CorruptData, Value, decode, encode, prepare_for_d
 from quorate.model.problems import has_errors, quote_name
 from quorate.model.resources.registered_type import TYPE_NAME_PATTERN, code_digest
 from quorate.model.resources.resource_type import Manifest, check_manifest
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.process_setup import quorate_environment
@@ -79,7 +80,7 @@ def _directories() -> list[Path]:
 def find_type_file(name: str) -> Path | None:
     """Return the source file of a custom resource type on this node, or None if there is no such file."""
     files = (directory / f"{name}.py" for directory in _directories() if TYPE_NAME_PATTERN.fullmatch(name))
-    return next((file for file in files if file.exists()), None)
+    return next((file for file in files if file_status.exists(file)), None)
 
 
 def custom_type_names() -> tuple[str, ...]:
@@ -176,7 +177,7 @@ def load_manifest_from_source(name: str, code: bytes) -> Manifest:
 
 
 def _mtime_ns(location: Path | str) -> int:
-    return location.stat().st_mtime_ns if isinstance(location, Path) and location.exists() else 0
+    return location.stat().st_mtime_ns if isinstance(location, Path) and file_status.exists(location) else 0
 
 
 @functools.cache
@@ -215,7 +216,7 @@ def _load_checked(location: Path | str, load: Callable[[], object]) -> type[Reso
 def _class_in_file(path: Path) -> object:
     if reason := writable_file_problem(str(path.absolute())):
         raise TypeLoadError(f"{path} must not run as root, because {reason}")
-    if not path.is_file():
+    if not file_status.is_file(path):
         raise TypeLoadError(f"{path} is missing, or is not a regular file")
     return _class_in_code(path, path.read_bytes())
 

@@ -17,6 +17,7 @@ from xml.etree import ElementTree as ET
 
 from quorate.files.path_permissions import writable_file_problem
 from quorate.model.base import LocalValue
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import DEFAULT_MAX_OUTPUT_BYTES, ChildProgram
 
 OCF_ROOT: Final = Path("/usr/lib/ocf")
@@ -67,11 +68,11 @@ def agent_path(provider: str, name: str) -> Path:
     path = OCF_ROOT / "resource.d" / provider / name
     if not _NAME.fullmatch(provider) or not _NAME.fullmatch(name):
         raise AgentLoadError(f"{provider}:{name} is not the name of an OCF agent")
-    if not path.exists():
+    if not file_status.exists(path):
         raise AgentLoadError(f"this node has no OCF agent {provider}:{name}")
     if reason := writable_file_problem(str(path)):
         raise AgentLoadError(f"{path} must not run as root, because {reason}")
-    if not path.is_file() or not os.access(path, os.X_OK):
+    if not file_status.is_file(path) or not os.access(path, os.X_OK):
         raise AgentLoadError(f"{path} cannot be executed")
     return path
 

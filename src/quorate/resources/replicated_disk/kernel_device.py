@@ -27,6 +27,7 @@ from quorate.resources.replicated_disk.content import DRBD_BLOCK_BYTES, DiskCont
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import DiskPosition
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
@@ -89,7 +90,7 @@ class KernelDrbdDevice(DrbdDevice):
 
     @override
     def status(self) -> drbd.DrbdStatus | None:
-        if self._used is None or (self._markers / drbd.DETACHED_MARKER).exists():
+        if self._used is None or file_status.exists(self._markers / drbd.DETACHED_MARKER):
             return None
         # DRBD does not list a Secondary that has neither a disk nor a peer.
         empty = drbd.DrbdStatus(connection="StandAlone", is_primary=False, disk="Diskless", peer_disk="DUnknown")
@@ -188,7 +189,7 @@ class KernelDrbdDevice(DrbdDevice):
         try:
             text = (
                 b""
-                if (self._markers / DISK_FAILED_MARKER).exists() and self._is_own()
+                if file_status.exists(self._markers / DISK_FAILED_MARKER) and self._is_own()
                 else await in_thread(self._state_file.read_bytes)
             )
             return decode(text, _StoredState, str(self._state_file)).note
@@ -226,7 +227,7 @@ class KernelDrbdDevice(DrbdDevice):
     async def up(self) -> None:
         await self._remove_leftover()
         settings, disk = self._settings, await self._disk()
-        if not drbd.PROC_DRBD.exists():
+        if not file_status.exists(drbd.PROC_DRBD):
             await run_program("modprobe", "drbd")
         if fault := drbd_version_error(drbd.PROC_DRBD.read_text()):
             raise CannotComeOnlineHere(fault)
@@ -298,7 +299,9 @@ class KernelDrbdDevice(DrbdDevice):
             growing.cancel()
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
-            if drbd.read_status(self._settings.minor) is None and not (self._markers / DISK_FAILED_MARKER).exists():
+            if drbd.read_status(self._settings.minor) is None and not file_status.exists(
+                self._markers / DISK_FAILED_MARKER
+            ):
                 shutil.rmtree(self._markers, ignore_errors=True)  # other DRBD users may take this minor now
         self._used = None
 

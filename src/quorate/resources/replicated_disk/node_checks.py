@@ -18,6 +18,7 @@ from quorate.resources.replicated_disk.kernel_device import (
     run_program,
 )
 from quorate.resources.replicated_disk.manifest import Settings
+from quorate.runtime import file_status
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceProblem
 
@@ -85,14 +86,14 @@ async def _drbd_fault(settings: Settings) -> str:
         return f"{unit} would start devices beside the cluster; run: systemctl disable {unit}"
     try:
         return drbd_version_error(
-            drbd.PROC_DRBD.read_text() if drbd.PROC_DRBD.exists() else await run_program("modinfo", "drbd")
+            drbd.PROC_DRBD.read_text() if file_status.exists(drbd.PROC_DRBD) else await run_program("modinfo", "drbd")
         )
     except ResourceProblem:
         return "the kernel has no module drbd; on Debian, linux-image-amd64 has it"
 
 
 def _missing_packages(programs: dict[str, str]) -> list[str]:
-    return [package for program, package in programs.items() if not Path("/sbin", program).exists()]
+    return [package for program, package in programs.items() if not file_status.exists(Path("/sbin", program))]
 
 
 def _enabled_manager() -> str:

@@ -28,6 +28,7 @@ from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_tool
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker, request_error, try_bind
+from quorate.runtime import file_status
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.runtime.threads import in_thread
@@ -226,7 +227,7 @@ class FileShare(SandboxedService):
         # Only on a new disk: if data are missing, clients must not see an empty directory instead.
         if _is_empty_disk(directory.parent):
             directory.mkdir(exist_ok=True)
-        if not directory.is_dir():
+        if not file_status.is_dir(directory):
             raise CannotComeOnlineHere(
                 f"there is no directory {directory}; create it on a File System that this resource depends on"
             )

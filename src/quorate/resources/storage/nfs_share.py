@@ -21,6 +21,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import number_property, port_property
 from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
+from quorate.runtime import file_status
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 _NULL_CALL: Final = struct.pack(">10I", 1, 0, 2, 100_003, 4, 0, 0, 0, 0, 0)
@@ -148,7 +149,7 @@ def _bind_setting(address: str) -> str:
     """
     if not address:
         return ""
-    if ":" not in address and Path("/proc/sys/net/ipv6").exists():
+    if ":" not in address and file_status.exists(Path("/proc/sys/net/ipv6")):
         address = f"::ffff:{address}"
         try:
             socket.getaddrinfo(address, None, flags=socket.AI_ADDRCONFIG)

@@ -23,6 +23,7 @@ from quorate.model.problems import Refused, error, has_errors, quote_name, warni
 from quorate.model.text.formatting import pluralize
 from quorate.node.config.paths import FilePaths
 from quorate.output.page import Page, Section, Table
+from quorate.runtime import file_status
 from quorate.schema import api
 
 if TYPE_CHECKING:
@@ -140,7 +141,7 @@ def _show_snapshot(session: Session, path: str | None) -> None:
     from quorate.control.backup.store_snapshot import summarize_snapshot
 
     copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot
-    if path is None and not copy_path.exists():
+    if path is None and not file_status.exists(copy_path):
         raise Refused([error("snapshot_missing", where=str(copy_path), file=copy_path)])
     found = read_valid_backup(copy_path)
     shown = summarize_snapshot(found, _age_s(found.manifest.at, copy_path))

@@ -30,6 +30,7 @@ from quorate.model.messages.message import with_node_prefix
 from quorate.model.problems import Refused, error, quote_name, warning
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import is_locked
+from quorate.runtime import file_status
 from quorate.schema import api
 from quorate.schema.nodes import ConfirmPowerOffRequest, DrainRequest, EvictRequest, RebuildMemberRequest, ResumeRequest
 
@@ -358,7 +359,7 @@ def _confirm_old_cluster_off(session: Session, *, is_confirmed: bool) -> NoRetur
 def _is_evicted() -> bool:
     """Return True if the local node has been evicted: it has stopped, and its identity file is gone."""
     file_paths = FilePaths.from_environment()
-    return not file_paths.identity.exists() and not is_locked(file_paths.sentinel_lock)
+    return not file_status.exists(file_paths.identity) and not is_locked(file_paths.sentinel_lock)
 
 
 def _local_node_name() -> str:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
@@ -24,6 +25,7 @@ from quorate.model.records import StoreSnapshot
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.wire.backup_archive import read_archive
@@ -124,7 +126,7 @@ class StoreSnapshotTask:
     async def _clear_acknowledged_rollback(self) -> None:
         if self._archived is not None:
             with contextlib.suppress(DiskNotResponding, OSError):
-                if not await self._disk.run(self._archived[0].exists):
+                if not await self._disk.run(functools.partial(file_status.exists, self._archived[0])):
                     self._archived = self.rollback_problem = None
 
 

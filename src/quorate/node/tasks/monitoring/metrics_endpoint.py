@@ -18,6 +18,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.context import NodeContext
 from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 
 RETRY_INTERVAL_S: Final = 10.0
@@ -62,7 +63,10 @@ def self_signed_certificate(file_paths: FilePaths, node: NodeSpec) -> str:
     """
     file = file_paths.self_signed_certificate
     first = {ipaddress.ip_address(address) for address in list(node.addresses.values())[:1]}
-    if not file.exists() or not first <= parse_certificate(ssl.PEM_cert_to_DER_cert(file.read_text())).addresses:
+    if (
+        not file_status.exists(file)
+        or not first <= parse_certificate(ssl.PEM_cert_to_DER_cert(file.read_text())).addresses
+    ):
         from quorate.adapters import pki
 
         key, names = (file_paths.pki / key_names.API_KEY_FILE).read_bytes(), (*node.addresses.values(), node.name)

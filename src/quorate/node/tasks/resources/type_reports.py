@@ -21,6 +21,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
@@ -115,7 +116,7 @@ def write_type_files(
 
 def _write_if_changed(file: Path, code: bytes) -> None:
     """Write `code` to `file` only if the content differs, because a changed mtime marks a new type version."""
-    if file.is_file() and file.read_bytes() == code:
+    if file_status.is_file(file) and file.read_bytes() == code:
         return
     file.parent.mkdir(mode=0o700, exist_ok=True)
     directory = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)

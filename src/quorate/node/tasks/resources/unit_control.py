@@ -21,6 +21,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import StoreChangeWaiter, write_status
 from quorate.ports.store import StoreError
+from quorate.runtime import file_status
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 30.0
@@ -122,6 +123,6 @@ class UnitControlTask:
 
 
 async def _is_running_unmanaged(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
-    if start_permission_path(unit).exists():
+    if file_status.exists(start_permission_path(unit)):
         return False
     return runs or bool([one for one in form.members if one != unit and (await systemd.unit_status(one)).runs])

@@ -22,6 +22,7 @@ from quorate.resources.postgresql.server.directories import (
 )
 from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerSearchKey, find_server
+from quorate.runtime import file_status
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
@@ -81,11 +82,11 @@ class DataDirectoryReplacer:
             if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
                 raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
             there = replace(settings, data_directory=str(named))
-            if not (version := data_version(there)) or not (named / "global/pg_control").exists():
+            if not (version := data_version(there)) or not file_status.exists(named / "global/pg_control"):
                 raise ResourceFailed(f"{named} has no database")
-            if Path(f"{named}{INCOMPLETE_MARKER_SUFFIX}").exists():
+            if file_status.exists(Path(f"{named}{INCOMPLETE_MARKER_SUFFIX}")):
                 raise ResourceFailed(f"the copy in {named} is not complete")
-            if (named / "recovery.signal").exists() or (named / "backup_label").exists():
+            if file_status.exists(named / "recovery.signal") or file_status.exists(named / "backup_label"):
                 raise ResourceFailed(
                     f"the backup in {named} has not replayed its WAL; start it once, and stop it again"
                 )
@@ -93,7 +94,7 @@ class DataDirectoryReplacer:
             if not is_own and (found := find_server(ServerSearchKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.description} still runs in {named}; stop it with pg_ctl")
             lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
-            if lock.exists() and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
+            if file_status.exists(lock) and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:
                 require_renamable(named, data)
@@ -109,7 +110,7 @@ class DataDirectoryReplacer:
         """
         data = settings.data_directory
         directory, current = adoption.folder or data, await self.origin(data)
-        if current.number == adoption.number and not await self.run_io(Path(directory).exists):
+        if current.number == adoption.number and not await self.run_io(lambda: file_status.exists(Path(directory))):
             return current.used_timeline
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
@@ -135,13 +136,13 @@ class DataDirectoryReplacer:
 def read_system_id(directory: str) -> str | None:
     """Return the system identifier of the database in a directory, or None if there is none. May raise OSError."""
     control = Path(directory, "global/pg_control")
-    return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if control.exists() else None
+    return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if file_status.exists(control) else None
 
 
 def require_renamable(*directories: Path) -> None:
     """Raise ResourceFailed if a directory is a mount point or bind mount, and so cannot be renamed."""
     for directory in directories:
-        if not directory.is_symlink() and find_containing_mount(directory).point == directory.resolve():
+        if not file_status.is_symlink(directory) and find_containing_mount(directory).point == directory.resolve():
             raise ResourceFailed(
                 f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, "
                 "stop the group, "

@@ -34,6 +34,7 @@ from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.replication.rebuild import CLEAR_DIRECTORIES_SCRIPT
 from quorate.resources.postgresql.server.directories import INCOMPLETE_MARKER_SUFFIX, DirectoryManager
 from quorate.resources.postgresql.server.positions import PrimaryState
+from quorate.runtime import file_status
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
@@ -127,7 +128,7 @@ class RestoreRunner:
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
-        if await self._other.run_io(Path(there.data_directory).exists):
+        if await self._other.run_io(lambda: file_status.exists(Path(there.data_directory))):
             raise ResourceFailed(f"{there.data_directory} exists already")
         await self._directories.mark_incomplete(there, tablespaces.values())
         report(f"restoring backup {backup.info.name}")
@@ -223,7 +224,12 @@ def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
     data = Path(directory)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")
-        if is_beside and link.is_symlink() and link.exists() and link.name not in map(str, backup.tablespaces):
+        if (
+            is_beside
+            and file_status.is_symlink(link)
+            and file_status.exists(link)
+            and link.name not in map(str, backup.tablespaces)
+        ):
             raise ResourceFailed(
                 f"backup {backup.info.name} lacks the tablespace in {link.readlink()}, and its archive would "
                 f"overwrite it; choose a later backup, or {remedy}"
@@ -232,7 +238,8 @@ def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
 
 def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
     places = (
-        next(one for one in (path, *path.parents) if one.exists()) for path in map(Path, filter(None, directories))
+        next(one for one in (path, *path.parents) if file_status.exists(one))
+        for path in map(Path, filter(None, directories))
     )
     disks = {place: shutil.disk_usage(place) for place in {one.stat().st_dev: one for one in places}.values()}
     return {place: disk.free - min(disk.total // 20, MAX_DISK_HEADROOM_BYTES) for place, disk in disks.items()}

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.resources.postgresql.config.manifest import Settings
+from quorate.runtime import file_status
 
 SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18")
 BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
@@ -50,7 +51,7 @@ def _version_in(directory: Path) -> str:
     """Return the PostgreSQL major version in `directory`, or "". No binary is run, as the caller is root."""
     small = directory / "pg_controldata"
     try:
-        if not ((directory / "postgres").exists() and small.is_file()):
+        if not (file_status.exists(directory / "postgres") and file_status.is_file(small)):
             return ""
         with small.open("rb") as file:
             found = re.search(rb"pg_controldata \(PostgreSQL\) (\d+)", file.read(1 << 22))

@@ -22,6 +22,7 @@ from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import custom_tls_files
 from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
+from quorate.runtime import file_status
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -78,11 +79,13 @@ class DirectoryManager:
         """
 
         def work() -> DataDirectoryState:
-            version, is_complete = data_version(settings), not _marker_path(settings).exists()
+            version, is_complete = data_version(settings), not file_status.exists(_marker_path(settings))
             if (version, settings.bin_directory) != self._found_for or not version:
                 self.bindir, self._found_for = find_bindir(settings, version), (version, settings.bin_directory)
             self.version = version
-            mark, signal = (Path(settings.data_directory, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
+            mark, signal = (
+                file_status.exists(Path(settings.data_directory, name)) for name in (STANDBY_MARKER, "standby.signal")
+            )
             return DataDirectoryState(
                 version=version,
                 is_complete=is_complete,
@@ -112,7 +115,7 @@ class DirectoryManager:
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
     def _has_own_marker(self, settings: Settings) -> bool:
-        return _marker_path(settings).exists() and _read_marker(settings)[0] in {self._id, ""}
+        return file_status.exists(_marker_path(settings)) and _read_marker(settings)[0] in {self._id, ""}
 
     async def binary_identity(self) -> tuple[int, int] | None:
         """Return a value that changes when a package upgrade replaces the `postgres` binary."""
@@ -131,7 +134,7 @@ class DirectoryManager:
         def work() -> int:
             wanted = Path(settings.wal_directory or settings.data_directory)
             places = (Path(settings.data_directory, "pg_wal"), wanted, *wanted.parents)
-            return shutil.disk_usage(next(place for place in places if place.exists())).total
+            return shutil.disk_usage(next(place for place in places if file_status.exists(place))).total
 
         return await self._run(work)
 
@@ -171,7 +174,7 @@ class DirectoryManager:
                     raise CannotComeOnlineHere(
                         f"{directory} has files that are no database; set data_directory to an empty directory"
                     )
-                if _marker_path(settings).exists():
+                if file_status.exists(_marker_path(settings)):
                     raise CannotComeOnlineHere(
                         f"a previous resource did not finish its base backup in {directory}; if you have put a whole "
                         f"database there since, rename the file {_marker_path(settings)}; "
@@ -272,18 +275,18 @@ def _is_shutting_down(settings: Settings) -> bool:
 
 
 def _entries(directory: Path) -> list[Path]:
-    return list(directory.iterdir()) if directory.exists() else []
+    return list(directory.iterdir()) if file_status.exists(directory) else []
 
 
 def _linked_directories(settings: Settings) -> list[str]:
     """Return the targets of the WAL and tablespace symlinks. Skip tablespaces shared with another major version."""
     data, own = Path(settings.data_directory), f"PG_{data_version(settings)}_"
     tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
-    return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
+    return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if file_status.is_symlink(link)]
 
 
 def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
-    if not directory.exists():
+    if not file_status.exists(directory):
         user = pwd.getpwnam(user_name)
         with locate_file(str(directory), create_parents=True) as location:
             os.mkdir(location.name, mode, dir_fd=location.directory)
