@@ -117,6 +117,25 @@ def test_network_outage_that_several_nodes_report_is_no_node_failure(
     assert found == ([("node_failure", 60.0)] * 2 if failed_before else [("node_failure", 72.0), ("suspension", 71.0)])
 
 
+def test_node_that_is_isolated_soon_after_a_network_outage_has_a_node_failure() -> None:
+    """No node heard another from second 51 to 60. Node 2 alone was cut off again from second 71 to 80."""
+    cluster, recorder = watched()
+
+    def report(node: int, at_s: float) -> None:
+        back = LeaseGapReport(
+            at_s=at_s, ago_ms=1000, suspended_ms=8000, since_heard_ms=9000, silent_ms=8500, is_new_incarnation=True
+        )
+        cluster.put(key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=back))
+        recorder.update(cluster.view, [key], at_s + 1)
+
+    report(2, 60.0)
+    report(3, 60.0)
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 72.0)
+    report(2, 80.0)
+    assert recorder.open["h"] == Interruption(since_s=72.0, cause="node_failure")
+
+
 def test_daemon_that_starts_just_after_a_suspension_counts_it_once() -> None:
     cluster, _ = watched()
     back = LeaseGapReport(at_s=80.0, ago_ms=500, suspended_ms=4000, frozen=("h",))

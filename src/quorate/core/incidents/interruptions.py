@@ -166,8 +166,16 @@ class InterruptionRecorder:
         }
 
     def _attribute_to_network(self, wall_s: float) -> None:
-        """If several nodes have just reported a network outage, count the node failures during it as suspensions."""
-        outages = self._recent_network_outages(wall_s)
+        """If several nodes have just reported the same network outage, count its node failures as suspensions."""
+        reported = self._recent_network_outages(wall_s)
+        outages = {
+            node: (since_s, until_s)
+            for node, (since_s, until_s) in reported.items()
+            if any(
+                other != node and began_s <= until_s and since_s <= ended_s
+                for other, (began_s, ended_s) in reported.items()
+            )
+        }
 
         def corrected(group: str, one: Interruption, until_s: float) -> Interruption:
             outage = outages.get(self._failed_owners.get(group, 0))
@@ -175,7 +183,7 @@ class InterruptionRecorder:
                 return one
             return Interruption(since_s=min(one.since_s, outage[0]), cause="suspension")
 
-        if len(outages) > 1:
+        if outages:
             self.open = {group: corrected(group, one, wall_s) for group, one in self.open.items()}
             self.ended = [
                 replace(one, interruption=corrected(one.group, one.interruption, one.until_s)) for one in self.ended
