@@ -14,7 +14,7 @@ import pytest
 from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
 from pages.promised_names import LIST, current, renamed
 from promises import check_nothing_lost
-from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install
+from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install, output_of
 from real_nodes.fenced_clusters import PSQL
 from real_nodes.made_labs import with_systemd
 from real_nodes.under_watch import until
@@ -43,10 +43,11 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 
 def previous_sources(directory: Path, commit: str) -> Path:
-    """Return a directory with the earlier release. Its build sets up the Python and the libraries that it had."""
+    """Return a directory with the earlier release, and with the Python and the libraries that it had."""
     directory.mkdir()
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)
+    output_of(directory / "scripts/setup")
     return directory
 
 
