@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.root, pytest.mark.etcd]
 LIKE_SYSTEMD = ("unshare", "--mount", "--propagation", "shared")
 
 RUN_ONCE = """
-import sys
+import os, sys
 from pathlib import Path
 from quorate.node.sentinel.processes import ChildProcessTable
 from quorate.node.sentinel.privileges import PrivilegeDropper
@@ -32,11 +32,15 @@ paths = FilePaths(Path(sys.argv[1]))
 for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "temporary-member"):
     folder.mkdir(parents=True)
 (paths.pki / "node-ca.pem").write_text("authority")
+def refuse_imports_in_the_sandbox(event, arguments, root=os.stat("/")):
+    if event == "import" and not os.path.samestat(root, os.stat("/")):
+        raise ImportError(f"{arguments[0]} is imported in the sandbox")
+sys.addaudithook(refuse_imports_in_the_sandbox)
 children = ChildProcessTable(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
 children.keep_running(sys.argv[2], tuple(sys.argv[3:]), 0.0, essential=True)
 children.reap(sys.argv[2], 0.0)
 """
-"""Start one process as the sentinel does, and wait for its end."""
+"""Start one process as the sentinel does, and wait for its end. The sandbox can lack the files of Python."""
 
 
 @pytest.fixture(scope="module")

@@ -8,6 +8,7 @@ etcd also gets its own, nearly empty mount namespace, so that it never blocks th
 from __future__ import annotations
 
 import contextlib
+import glob  # noqa: F401 - `Path.glob` would import it in the sandbox, which can lack the files of Python
 import os
 import resource
 import stat

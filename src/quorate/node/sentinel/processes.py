@@ -299,7 +299,7 @@ class ChildProcessTable:
             self._confine(child)
             die_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606
-        except OSError as problem:
+        except Exception as problem:  # noqa: BLE001 - the exit below would hide the error
             os.write(2, f"{child.argv[0]}: {problem}\n".encode())
         finally:
             os._exit(127)
