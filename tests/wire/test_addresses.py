@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from quorate.runtime import netlink
@@ -16,6 +16,7 @@ MANY_ZEROS = st.lists(st.sampled_from([0, 0, 0, 1, 0xABC, 0xFFFF]), min_size=8, 
 
 
 @given(st.one_of(st.ip_addresses(), MANY_ZEROS))
+@example(ipaddress.IPv6Address("::ffff:192.0.2.1"))
 def test_address_is_converted_to_bytes_and_text_as_by_the_standard_library(
     address: ipaddress.IPv4Address | ipaddress.IPv6Address,
 ) -> None:

@@ -118,6 +118,9 @@ def format_address(value: bytes) -> str:
 
 
 def _bytes6(address: str) -> bytes:
+    start, _, last = address.rpartition(":")
+    if "." in last:  # as in ::ffff:192.0.2.1, which is how `ipaddress` writes such an address
+        address = f"{start}:{pack_address(last).hex(':', 2)}"
     head, shortened, tail = address.partition("::")
     before, after = ([int(group, 16) for group in part.split(":") if part] for part in (head, tail))
     groups = [*before, *[0] * (8 - len(before) - len(after)), *after] if shortened else before
