@@ -43,7 +43,7 @@ A_PROGRAM = '--type "Generic Application" --set user=root --set command_line="/b
 
 
 def previous_sources(directory: Path, commit: str) -> Path:
-    """Return a directory with the earlier release, and with the Python and the libraries that it had."""
+    """Unpack the source of an earlier release, and create its virtual environment. Return the directory."""
     directory.mkdir()
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=True).stdout
     subprocess.run(["tar", "-x"], cwd=directory, input=archive, check=True)

@@ -1,4 +1,4 @@
-"""A file that cannot be looked up never counts as missing."""
+"""A file does not count as missing if `stat` fails for another reason."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Tell whether a file exists, and of which type it is, without hiding errors.
 
-Since Python 3.14, `Path.exists` and its relatives return False after any error. A marker on a failing disk would then
+Since Python 3.14, `Path.exists` and similar methods return False after any error. A marker on a failing disk would then
 count as missing, and a node could form a new cluster or use a right that it has lost. These functions return False only
-if the path leads to no file. They raise OSError for all other errors, such as EIO, ESTALE and EACCES.
+if the path does not exist. They raise OSError for all other errors, such as EIO, ESTALE and EACCES.
 """
 
 from __future__ import annotations
@@ -27,22 +27,22 @@ def _mode(path: Path, *, follow: bool = True) -> int | None:
 
 
 def exists(path: Path) -> bool:
-    """Return True if the path leads to a file of any type. May raise OSError."""
+    """Return True if the path exists, following symbolic links. May raise OSError."""
     return _mode(path) is not None
 
 
 def is_dir(path: Path) -> bool:
-    """Return True if the path leads to a directory. May raise OSError."""
+    """Return True if the path is a directory. May raise OSError."""
     return stat.S_ISDIR(_mode(path) or 0)
 
 
 def is_file(path: Path) -> bool:
-    """Return True if the path leads to a regular file. May raise OSError."""
+    """Return True if the path is a regular file. May raise OSError."""
     return stat.S_ISREG(_mode(path) or 0)
 
 
 def is_block_device(path: Path) -> bool:
-    """Return True if the path leads to a block device. May raise OSError."""
+    """Return True if the path is a block device. May raise OSError."""
     return stat.S_ISBLK(_mode(path) or 0)
 
 

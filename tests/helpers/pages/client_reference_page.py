@@ -74,7 +74,7 @@ def _entry(title: str, function: Callable[..., Any]) -> Iterator[str]:
     parameters = re.sub(r"=([A-Z_]{4,})\b", lambda found: f"={constants[found[1]]}", parameters)
     parameters = re.sub(r"(?<=\S)=", " = ", parameters)
     result = ast.unparse(defined.returns).replace("Pending[M]", "PendingChange").replace("AsyncGenerator", "Generator")
-    signature = f"{title}({parameters}) -> {result.replace('ResponseT', 'T')}".replace("ResponseT", "T")
+    signature = f"{title}({parameters}) -> {result}".replace("ResponseT", "T")
     yield f"### `{title}`\n\n`{signature}`\n\n{_words(function)}"
     types = [name for name in dict.fromkeys(re.findall(r"\b[A-Z]\w+", signature)) if name in SCHEMAS]
     facts = [f"Fields: {', '.join(f'[{name}](rest-routes.md#schema-{name.lower()})' for name in types)}."] * bool(types)

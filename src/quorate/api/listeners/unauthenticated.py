@@ -122,7 +122,7 @@ def tcp_listener(
 
 
 class _TlsTransport(_SSLProtocolTransport):
-    """A TLS transport that ignores a second `close`, after which asyncio's `abort` would do nothing."""
+    """A TLS transport that ignores a second `close`. In asyncio, that call makes a later `abort` do nothing."""
 
     @override
     def close(self) -> None:
