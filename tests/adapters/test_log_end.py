@@ -53,3 +53,10 @@ ENDLESS = b"\x08" + b"\xff" * (1 << 20)
 def test_file_that_is_not_an_etcd_log_is_refused(tmp_path: Path, content: bytes) -> None:
     with pytest.raises(UnreadableWal, match=str(tmp_path)):
         read_wal_end(log_of(tmp_path, content))
+
+
+def test_wal_directory_that_cannot_be_listed_does_not_count_as_empty(tmp_path: Path) -> None:
+    (tmp_path / "member").mkdir()
+    (tmp_path / "member/wal").symlink_to("x" * 256)  # it fails even for root, as on a failing disk
+    with pytest.raises(UnreadableWal, match="too long"):
+        read_wal_end(tmp_path)

@@ -15,6 +15,7 @@ QUESTIONS = (file_status.exists, file_status.is_dir, file_status.is_file, file_s
 HIDE_ERRORS = {
     *("exists", "is_dir", "is_file", "is_symlink"),
     *("is_block_device", "is_char_device", "is_fifo", "is_socket"),
+    *("glob", "rglob"),
 }
 NO_PATHS = {"file_status", "os.path", "status"}
 """Other owners of these names. Lint asks for a reason beside `os.path`, and `status` is that of a systemd unit."""
@@ -35,6 +36,23 @@ def test_links_are_followed_unless_the_question_is_about_the_link(tmp_path: Path
     assert [question(link) for question in QUESTIONS] == [True, False, True, False]
     assert [question(tmp_path) for question in QUESTIONS] == [True, True, False, False]
     assert (file_status.is_symlink(link), file_status.is_symlink(tmp_path / "file")) == (True, False)
+
+
+@pytest.mark.parametrize("pattern", ["*", "*.wal", "*/*", "a/*.wal", "*/one.wal", "a/one.wal", "[ab]/*", "none/*"])
+def test_glob_finds_the_same_paths_as_that_of_path(tmp_path: Path, pattern: str) -> None:
+    for name in ("a/one.wal", "a/.two.wal", "b/three", "four.wal"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    (tmp_path / "link").symlink_to("a")
+    (tmp_path / "loop").symlink_to("loop")
+    assert sorted(file_status.glob(tmp_path, pattern)) == sorted(tmp_path.glob(pattern))
+
+
+@pytest.mark.parametrize("pattern", ["failing/*", "*/*", "*/marker"])
+def test_directory_that_cannot_be_listed_does_not_count_as_empty(tmp_path: Path, pattern: str) -> None:
+    (tmp_path / "failing").symlink_to("x" * 256)
+    with pytest.raises(OSError, match="too long"):
+        list(file_status.glob(tmp_path, pattern))
 
 
 @pytest.mark.slow

@@ -15,6 +15,7 @@ from typing import Final
 from quorate.files.paths import FileLocation, UnsafePath, locate_file, write_file
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.problems import Refused, error
+from quorate.runtime import file_status
 
 CONTEXT_ENV_VAR: Final = "QUORATE_PROFILE"
 CONTEXT_FILE_NAMES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
@@ -121,7 +122,7 @@ def load_contexts() -> dict[str, ClientContext]:
     """Return all saved contexts by directory name. Raises Refused if one is corrupt."""
     found: dict[str, ClientContext] = {}
     try:
-        paths = sorted(contexts_directory().glob("*/profile.json"))
+        paths = sorted(file_status.glob(contexts_directory(), "*/profile.json"))
     except OSError:
         return found
     for path in paths:

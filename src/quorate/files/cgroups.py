@@ -99,6 +99,6 @@ def destroy_cgroup(directory: Path) -> bool:
     if not kill_cgroup_processes(directory):
         return True
     with contextlib.suppress(OSError):  # processes are still exiting
-        for procs in sorted(directory.rglob("cgroup.procs"), key=lambda path: len(path.parts), reverse=True):
-            procs.parent.rmdir()
+        for cgroup, _, _ in directory.walk(top_down=False):
+            cgroup.rmdir()
     return not file_status.exists(directory)

@@ -95,12 +95,15 @@ def blocked_units() -> dict[str, Path]:
     """Return the systemd units that were blocked when this machine left a cluster, each with its drop-in."""
     return {
         path.parent.name.removesuffix(".d"): path
-        for path in sorted(UNIT_DIRECTORY.glob(f"*.d/{BLOCKING_DROP_IN_NAME}"))
+        for path in sorted(file_status.glob(UNIT_DIRECTORY, f"*.d/{BLOCKING_DROP_IN_NAME}"))
     }
 
 
 def _drop_ins() -> list[Path]:
-    return [*UNIT_DIRECTORY.glob("*.service.d/~quorate.conf"), *UNIT_DIRECTORY.glob("*.d/~quorate.*.service.conf")]
+    return [
+        *file_status.glob(UNIT_DIRECTORY, "*.service.d/~quorate.conf"),
+        *file_status.glob(UNIT_DIRECTORY, "*.d/~quorate.*.service.conf"),
+    ]
 
 
 def _write(path: Path, text: str) -> bool:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
+from quorate.runtime import file_status
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
@@ -30,7 +31,7 @@ async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[No
 def _shorten_logs(directory: Path) -> int:
     """Truncate oversized log files. Return the total size of all logs before truncation, in bytes."""
     total = 0
-    for path in directory.glob("*.log"):
+    for path in file_status.glob(directory, "*.log"):
         with contextlib.suppress(OSError):  # if the disk is full, a later check shortens the log
             size = path.stat().st_size
             total += size

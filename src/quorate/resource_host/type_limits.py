@@ -79,7 +79,7 @@ class ResourceTypeLimiter:
 
 
 def _remove_stale_cgroups(parent: Path) -> None:
-    for cgroup in parent.glob(f"{CGROUP_PREFIX}*"):
+    for cgroup in file_status.glob(parent, f"{CGROUP_PREFIX}*"):
         with contextlib.suppress(OSError):
             if time.time() > cgroup.stat().st_mtime + STALE_CGROUP_AGE_S:  # noqa: TID251 - as in the times of files
                 cgroup.rmdir()

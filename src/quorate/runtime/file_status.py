@@ -1,14 +1,16 @@
-"""Tell whether a file exists, and of which type it is, without hiding errors.
+"""Find files, and tell of which type they are, without hiding errors.
 
-Since Python 3.14, `Path.exists` and similar methods return False after any error. A marker on a failing disk would then
-count as missing, and a node could form a new cluster or use a right that it has lost. These functions return False only
-if the path does not exist. They raise OSError for all other errors, such as EIO, ESTALE and EACCES.
+`Path.exists` and similar methods return False after any error, and `Path.glob` finds nothing. A marker on a failing
+disk would then count as missing, and a node could form a new cluster or use a right that it has lost. These functions
+raise OSError for errors such as EIO and ESTALE.
 """
 
 from __future__ import annotations
 
 import errno
 import stat
+from collections.abc import Iterator
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
@@ -49,3 +51,22 @@ def is_block_device(path: Path) -> bool:
 def is_symlink(path: Path) -> bool:
     """Return True if the path itself is a symbolic link. May raise OSError."""
     return stat.S_ISLNK(_mode(path, follow=False) or 0)
+
+
+def glob(directory: Path, pattern: str) -> Iterator[Path]:
+    """Yield the paths below `directory` that match a relative shell pattern, in any order. May raise OSError.
+
+    Wildcards also match a leading dot. Directories that are missing, or that this user may not read, are skipped.
+    """
+    first, _, rest = pattern.partition("/")
+    try:
+        if any(wildcard in first for wildcard in "*?["):
+            found = [path for path in directory.iterdir() if fnmatchcase(path.name, first)]
+        else:
+            found = [directory / first] if rest or exists(directory / first) else []
+    except OSError as problem:
+        if problem.errno in _NO_FILE or isinstance(problem, PermissionError):
+            return
+        raise
+    for path in found:
+        yield from glob(path, rest) if rest else (path,)

@@ -395,3 +395,10 @@ async def test_a_cluster_that_was_left_ends_its_member_in_its_own_time(tmp_path:
     async with asyncio.timeout(TIMEOUT_S):
         await asyncio.wait(running.values())
     assert ended.is_set()
+
+
+def test_witness_host_with_a_failing_disk_does_not_forget_the_members_that_it_has_created(tmp_path: Path) -> None:
+    """A member that is created a second time has lost its votes and its log."""
+    (tmp_path / "made").symlink_to("x" * 256)  # it fails even for root
+    with pytest.raises(OSError, match="too long"):
+        WitnessDirectory(tmp_path).created_members()

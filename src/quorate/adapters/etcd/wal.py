@@ -13,6 +13,7 @@ from typing import Annotated, BinaryIO, Final
 
 from quorate.adapters.etcd.protobuf import Message, decode
 from quorate.model.quorum.member_log import RaftLogPosition
+from quorate.runtime import file_status
 
 _LENGTH: Final = struct.Struct("<Q")
 _METADATA, _ENTRY, _SNAPSHOT = b"\x08\x01", b"\x08\x02", b"\x08\x05"
@@ -46,7 +47,7 @@ def read_wal_end(data_dir: Path) -> RaftLogPosition | None:
     """Return the member ID and last Raft index in etcd's WAL, or None if there is no WAL. May raise UnreadableWal."""
     try:
         found = None
-        for path in sorted((data_dir / "member" / "wal").glob("*.wal"), reverse=True):
+        for path in sorted(file_status.glob(data_dir / "member" / "wal", "*.wal"), reverse=True):
             found = _end_of(path)
             if found is None or found.last_entry:
                 return found

@@ -105,10 +105,10 @@ def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     if mapping.startswith("LVM-"):
         raise DiskNotReservable(f"{disk} is a logical volume, and only its volume group can reserve the disks")
     if mapping.startswith("mpath-"):
-        return sorted(sysfs_path.glob("slaves/*"))
+        return sorted(file_status.glob(sysfs_path, "slaves/*"))
     if file_status.exists(sysfs_path / "dm"):
         raise DiskNotReservable(f"{disk} is encrypted or built on other disks, and cannot be reserved")
-    for holder in sysfs_path.glob("holders/*"):
+    for holder in file_status.glob(sysfs_path, "holders/*"):
         if _dm_uuid(holder).startswith("mpath-"):
             whole = f"/dev/disk/by-id/dm-uuid-{_dm_uuid(holder)}"
             raise DiskNotReservable(f"{disk} is only one path of a multipath disk; use {whole}")
@@ -117,7 +117,7 @@ def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
 
 def multipath_device_of(number: int, sysfs: Path = Path("/sys")) -> int:
     """Return the number of the multipath device of which a block device is one path, or else `number` itself."""
-    for holder in sysfs.glob(f"dev/block/{os.major(number)}:{os.minor(number)}/holders/*"):
+    for holder in file_status.glob(sysfs, f"dev/block/{os.major(number)}:{os.minor(number)}/holders/*"):
         if _dm_uuid(holder).startswith("mpath-"):
             return os.makedev(*map(int, (holder / "dev").read_text().split(":")))
     return number

@@ -57,5 +57,5 @@ def _unused_path(directory: Path, name: str) -> Path:
 
 def archived_states(file_paths: FilePaths) -> tuple[Path, ...]:
     """Return the state directories archived from this machine's earlier memberships."""
-    beside = file_paths.state.parent.glob(f"{file_paths.state.name}.{ARCHIVE_PREFIX}*")
-    return tuple(sorted((*beside, *file_paths.state.glob(f"{ARCHIVE_PREFIX}*"))))
+    beside = file_status.glob(file_paths.state.parent, f"{file_paths.state.name}.{ARCHIVE_PREFIX}*")
+    return tuple(sorted((*beside, *file_status.glob(file_paths.state, f"{ARCHIVE_PREFIX}*"))))

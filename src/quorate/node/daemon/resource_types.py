@@ -115,11 +115,14 @@ class InstalledTypes:
     def search(self, text: str) -> tuple[str, ...]:
         """Return the names of all installed types that contain `text`, including systemd units and OCF agents."""
         units = {
-            unit.stem for directory in UNIT_DIRECTORIES for unit in directory.glob("*.service") if unit.stem[-1] != "@"
+            unit.stem
+            for directory in UNIT_DIRECTORIES
+            for unit in file_status.glob(directory, "*.service")
+            if unit.stem[-1] != "@"
         }
         files = (
             file
-            for file in OCF_AGENT_DIRECTORY.glob("*/*")
+            for file in file_status.glob(OCF_AGENT_DIRECTORY, "*/*")
             if file_status.is_file(file) and not file.name.startswith(".")
         )
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)

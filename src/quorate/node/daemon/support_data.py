@@ -127,7 +127,7 @@ class _Reader(LocalValue):
         return {name: mask_secrets(text, mask) for name, text in found.items() if text}
 
     def logs(self) -> Iterable[LogFile]:
-        for path in sorted((*self._paths.log.glob("*.log"), *self._paths.log.glob("*.log.1"))):
+        for path in sorted(one for name in ("*.log", "*.log.1") for one in file_status.glob(self._paths.log, name)):
             if file_status.is_file(path) and not file_status.is_symlink(path):
                 yield LogFile(name=path.name, size_bytes=path.stat().st_size)
         now_us = time.time_ns() // 1000

@@ -102,7 +102,7 @@ def _archive_number(directory: Path) -> int:
 
 def archived_etcd_data_dirs(data_dir: Path) -> list[Path]:
     """Return the data directories of this node's previous members, the oldest first."""
-    return sorted(data_dir.parent.glob(f"{data_dir.name}.retired-*"), key=_archive_number)
+    return sorted(file_status.glob(data_dir.parent, f"{data_dir.name}.retired-*"), key=_archive_number)
 
 
 def learner_marker_path(data_dir: Path) -> Path:

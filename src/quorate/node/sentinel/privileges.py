@@ -8,7 +8,6 @@ etcd also gets its own, nearly empty mount namespace, so that it never blocks th
 from __future__ import annotations
 
 import contextlib
-import glob  # noqa: F401 - `Path.glob` would import it in the sandbox, which can lack the files of Python
 import os
 import resource
 import stat
@@ -72,9 +71,7 @@ class PrivilegeDropper:
     def _confine_console(self) -> None:
         """Limit the web console's memory and drop root. Raises OSError rather than run the console unconfined."""
         user_id, group_id = console_uid_and_gid()
-        limit = min(
-            one for one in (CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0
-        )
+        limit = min(CONSOLE_MEMORY_LIMIT_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1])
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
         Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OOM_SCORE))
         syscalls.set_no_new_privs()
@@ -110,7 +107,9 @@ class PrivilegeDropper:
             _make_read_only(root)
             syscalls.pivot_root(str(root))
             # Check that the files are visible. Without them, etcd fails to start, or starts without its data.
-            linked = (path for pattern in _LINKS for path in data.glob(pattern) if file_status.is_symlink(path))
+            linked = (
+                path for pattern in _LINKS for path in file_status.glob(data, pattern) if file_status.is_symlink(path)
+            )
             for path in (*needed, data, *linked):
                 path.stat()
         except OSError:

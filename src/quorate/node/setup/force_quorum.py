@@ -261,9 +261,8 @@ async def _run_new_member(
 
 
 def _install(draft: Path, data_dir: Path) -> None:
-    if not any(
-        data_file_path(draft).parent.glob("*.snap")
-    ):  # further members would get only the new log, without the keys
+    # Without a snapshot, further members would get only the new log, without the keys.
+    if not any(file_status.glob(data_file_path(draft).parent, "*.snap")):
         raise UnreadableDataFile("etcd has written no snapshot")
     if file_status.exists(data_dir):
         learner_marker_path(data_dir).unlink(missing_ok=True)  # the voters are lost, so this data may be the newest

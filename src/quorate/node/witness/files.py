@@ -80,13 +80,17 @@ class WitnessDirectory(LocalValue):
     def stored_member(self) -> int:
         """Return the ID of the etcd member whose data is in this directory, or 0 if there is none."""
         found = sorted(
-            path.name for path in (self.path / "members").glob("*") if path.suffix != ARCHIVED_DIRECTORY_SUFFIX
+            path.name
+            for path in file_status.glob(self.path / "members", "*")
+            if path.suffix != ARCHIVED_DIRECTORY_SUFFIX
         )
         return int(found[0], 16) if found else 0
 
     def created_members(self) -> frozenset[int]:
         """Return the IDs of all etcd members that this witness host has ever created for the cluster."""
-        return frozenset(int(path.name, 16) for path in (self.path / "made").glob("*") if path.suffix != ".new")
+        return frozenset(
+            int(path.name, 16) for path in file_status.glob(self.path / "made", "*") if path.suffix != ".new"
+        )
 
     def mark_created(self, member: int) -> None:
         """Record that the etcd member with this ID is about to be created. May raise OSError."""
@@ -106,7 +110,9 @@ def witness_root(file_paths: FilePaths) -> Path:
 
 def witness_directories(file_paths: FilePaths) -> tuple[WitnessDirectory, ...]:
     """Return the directories of all clusters for which this machine is a witness host."""
-    return tuple(WitnessDirectory(path.parent) for path in sorted(witness_root(file_paths).glob("*/witness.json")))
+    return tuple(
+        WitnessDirectory(path.parent) for path in sorted(file_status.glob(witness_root(file_paths), "*/witness.json"))
+    )
 
 
 def read_witness_settings(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessHostState]:

@@ -40,6 +40,7 @@ from quorate.resource_host.facilities.disk_monitor import DiskMonitor
 from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.stored_values import response_error_text
 from quorate.resource_host.outages import OutageDetector
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.tasks import start_task
@@ -522,4 +523,4 @@ async def _devices_with(tag: str) -> list[str]:
 
 def _has_holders(device: str) -> bool:
     number = device_number(device)
-    return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))
+    return any(file_status.glob(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}"), "holders/*"))

@@ -203,7 +203,7 @@ def _file_owners(mount_point: str) -> dict[str, str]:
     def entries() -> Iterator[Path]:
         yield Path(mount_point)
         for depth in ("*", "*/*", "*/*/*"):
-            yield from Path(mount_point).glob(depth)
+            yield from file_status.glob(Path(mount_point), depth)
 
     user_ids, found = set[int](), dict[str, str]()
     with contextlib.suppress(OSError):

@@ -88,7 +88,7 @@ def custom_type_names() -> tuple[str, ...]:
     names = {
         path.stem
         for directory in _directories()
-        for path in directory.glob("*.py")
+        for path in file_status.glob(directory, "*.py")
         if TYPE_NAME_PATTERN.fullmatch(path.stem)
     }
     return tuple(sorted(names | set(entry_points(group=ENTRY_POINT_GROUP).names)))

@@ -97,9 +97,8 @@ def _missing_packages(programs: dict[str, str]) -> list[str]:
 
 
 def _enabled_manager() -> str:
-    return next(
-        (unit for unit in CONFLICTING_SYSTEMD_UNITS if any(Path("/etc/systemd/system").glob(f"*.wants/{unit}"))), ""
-    )
+    units = Path("/etc/systemd/system")
+    return next((unit for unit in CONFLICTING_SYSTEMD_UNITS if any(file_status.glob(units, f"*.wants/{unit}"))), "")
 
 
 def _check(code: str, name: str, words: str, fault: str) -> NodeCheck:

@@ -61,7 +61,7 @@ class StoreSnapshotTask:
     async def run(self) -> None:
         """Write a snapshot after store changes, with pauses in between. Never returns."""
         await asyncio.sleep(START_DELAY_S)
-        for partial in self._path.parent.glob(f".{self._path.name}.*.partial"):
+        for partial in file_status.glob(self._path.parent, f".{self._path.name}.*.partial"):
             with contextlib.suppress(OSError):  # a previous daemon died while writing this file
                 partial.unlink()
         while True:
@@ -137,7 +137,7 @@ def _archive_newer_snapshot(path: Path, now: StoreSnapshot, cluster_id: str) -> 
         path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))
     kept = [
         (one, found.manifest)
-        for one in path.parent.glob(_archive_name(path, "*"))
+        for one in file_status.glob(path.parent, _archive_name(path, "*"))
         if (found := read_store_snapshot(one))
     ]
     ours = [(one, found) for one, found in kept if found.cluster_id == cluster_id]

@@ -105,7 +105,7 @@ def write_type_files(
             _write_if_changed(directory / f"{name}.py", record.code.encode())
         except OSError as problem:
             not_stored[name] = f"its file cannot be written in {directory}: {problem.strerror or problem}"
-    for file in directory.glob("*.py"):
+    for file in file_status.glob(directory, "*.py"):
         if file.stem not in registered and file.stem not in preserved:
             try:
                 file.unlink()

@@ -201,7 +201,7 @@ def _unfinished_job_ids(settings: Settings) -> list[str]:
     begin = f"{data.name}.{RESTORED_DIR_PREFIX}"
     return [
         note.name.removeprefix(begin).removesuffix(INCOMPLETE_MARKER_SUFFIX)
-        for note in data.parent.glob(f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
+        for note in file_status.glob(data.parent, f"{begin}*{INCOMPLETE_MARKER_SUFFIX}")
     ]
 
 
@@ -222,7 +222,7 @@ def _remove_empty(directories: list[str]) -> None:
 def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
     """Raise ResourceFailed if replaying WAL after `backup` could overwrite an existing tablespace directory."""
     data = Path(directory)
-    for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
+    for link in sorted(file_status.glob(data.parent, f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")
         if (
             is_beside

@@ -44,7 +44,7 @@ def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -
 
 
 def _usual_directories(root: Path) -> list[Path]:
-    return [directory for pattern in BINDIR_PATTERNS for directory in sorted(root.glob(pattern))]
+    return [directory for pattern in BINDIR_PATTERNS for directory in sorted(file_status.glob(root, pattern))]
 
 
 def _version_in(directory: Path) -> str:

@@ -241,7 +241,7 @@ class DirectoryManager:
 
         def work() -> None:
             shutil.rmtree(self.run, ignore_errors=True)
-            for link in Path(DEFAULT_SOCKET_DIRECTORY).glob(".s.PGSQL.*"):
+            for link in file_status.glob(Path(DEFAULT_SOCKET_DIRECTORY), ".s.PGSQL.*"):
                 with contextlib.suppress(OSError):
                     if link.readlink().is_relative_to(self.run):
                         link.unlink()
