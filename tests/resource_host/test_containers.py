@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import resource
 import shutil
 import subprocess
 import tempfile
@@ -17,7 +18,7 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.resources.container import AUTH_FILE
+from quorate.resources.container import AUTH_FILE, format_ulimit
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
@@ -167,6 +168,14 @@ def test_killed_container_leaves_no_mount(host: HostUnderTest, archive: Path, di
     service.state(ReportedState.OFFLINE)
     mounts = Path(f"/proc/{host.process.pid}/mounts").read_text().splitlines()
     assert [mount for mount in mounts if str(directory) in mount] == []
+
+
+def test_podman_accepts_an_unlimited_number_of_processes(archive: Path) -> None:
+    """Raising the limit of a resource host needs a capability that many machines lack."""
+    unlimited = format_ulimit("nproc", resource.RLIM_INFINITY, resource.RLIM_INFINITY)
+    words = (archive.with_name("podman"), "create", "--ulimit", unlimited, IMAGE, "/bin/sh")
+    result = subprocess.run(words, check=False, capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
 
 
 def test_end_of_a_container_is_a_failure_with_its_exit_code(host: HostUnderTest, archive: Path) -> None:

@@ -308,8 +308,12 @@ def _ulimit_options() -> Iterator[str]:
     By default Podman raises these limits, which not every machine permits.
     """
     for name, number in (("nofile", resource.RLIMIT_NOFILE), ("nproc", resource.RLIMIT_NPROC)):
-        soft, hard = resource.getrlimit(number)
-        yield from ("--ulimit", f"{name}={soft}:{hard}")
+        yield from ("--ulimit", format_ulimit(name, *resource.getrlimit(number)))
+
+
+def format_ulimit(name: str, soft: int, hard: int) -> str:
+    """Return an rlimit as the value of Podman's `--ulimit`, which takes -1 for `RLIM_INFINITY`."""
+    return f"{name}=" + ":".join("-1" if limit == resource.RLIM_INFINITY else str(limit) for limit in (soft, hard))
 
 
 def _own_mount_namespace() -> str:
