@@ -70,10 +70,17 @@ async def test_mail_has_what_is_wrong_and_what_to_do() -> None:
     assert "127.0.0.1" in await RealAlertSender().send(receiver, {}, MESSAGE)
 
 
-async def test_mail_is_sent_after_starttls_and_a_sign_in(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    files, inbox, tls = certificates(tmp_path), Inbox(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(files.certificate, files.key)
+@pytest.fixture
+def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ssl.SSLContext:
+    """The context of a server whose CA was made by hand, and is trusted by this machine."""
+    files, context = certificates(tmp_path, has_key_usage=False), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(files.certificate, files.key)
     monkeypatch.setenv("SSL_CERT_FILE", str(files.authority))
+    return context
+
+
+async def test_mail_is_sent_after_starttls_and_a_sign_in(tls: ssl.SSLContext) -> None:
+    inbox = Inbox()
 
     def mail_server() -> SMTP:
         return SMTP(inbox, tls_context=tls, auth_required=True, authenticator=lambda *_: AuthResult(success=True))
@@ -113,6 +120,22 @@ async def test_webhook_gets_json_and_its_token(web: tuple[str, list[bytes]]) -> 
     hidden = AlertReceiver(name="chat", mode="webhook", target="")
     why = await RealAlertSender().send(hidden, {"url": f"{address}/no"}, MESSAGE)
     assert why == "status 403", "an answer without a text needs no colon"
+
+
+async def test_webhook_with_a_private_ca_gets_alerts_only_while_the_machine_trusts_it(
+    tls: ssl.SSLContext, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"}")
+        writer.write(b"HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n")
+        writer.close()
+
+    async with await asyncio.start_server(answer, "127.0.0.1", 0, ssl=tls) as server:
+        target = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        receiver = AlertReceiver(name="chat", mode="webhook", target=target)
+        assert await RealAlertSender().send(receiver, {}, MESSAGE) == ""
+        monkeypatch.delenv("SSL_CERT_FILE")
+        assert "certificate" in await RealAlertSender().send(receiver, {}, MESSAGE)
 
 
 async def test_webhook_that_refuses_the_connection_is_reported_without_its_secret_url() -> None:

@@ -10,7 +10,6 @@ import contextlib
 import io
 import pwd
 import socket
-import ssl
 from collections.abc import Buffer, Mapping
 from typing import Final, override
 from urllib.parse import urlsplit
@@ -27,6 +26,7 @@ from quorate.runtime.connection_errors import connection_failure
 from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread, raise_if_cancelled
+from quorate.runtime.tls import system_ca_context
 
 DELIVERY_TIMEOUT_S: Final = 25.0
 MAX_ERROR_CHARS: Final = 300
@@ -70,7 +70,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     mail["Auto-Submitted"] = "auto-generated"
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
-    tls = ssl.create_default_context()
+    tls = system_ca_context()
     has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + DELIVERY_TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
@@ -141,7 +141,8 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         body=body,
     )
     try:
-        async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.from_environment().url_for(url))) as http:
+        proxy = Proxy.from_environment().url_for(url)
+        async with contextlib.aclosing(HttpClient(system_ca_context(), proxy=proxy)) as http:
             response = await http.send(request)
     except NoResponse as problem:
         secret_host = urlsplit(secrets.get("url", "")).hostname  # some services have the token in the host name

@@ -246,6 +246,6 @@ def tls_context(pki: Path) -> ssl.SSLContext:
 
     It trusts only the cluster's node CA.
     """
-    context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=str(pki / "node-ca.pem"))
+    context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=str(pki / "node-ca.pem"))  # noqa: TID251 - our own CA
     context.load_cert_chain(pki / "node.pem", pki / "node.key")
     return context

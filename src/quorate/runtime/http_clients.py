@@ -11,7 +11,7 @@ import importlib
 import ssl
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextvars import ContextVar
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 import httpx2
 
@@ -34,13 +34,13 @@ _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
 class HttpClient:
     """An async HTTP client. Call `aclose` after use.
 
-    `tls` is an SSL context, True to trust the system's CAs, or False to skip verification. If `uds` is given, all
-    requests go to the Unix socket at that path.
+    `tls` is an SSL context, or False to skip verification. If `uds` is given, all requests go to the Unix socket at
+    that path.
     """
 
     def __init__(
         self,
-        tls: ssl.SSLContext | bool,
+        tls: ssl.SSLContext | Literal[False],
         *,
         max_connections: int = 100,
         keepalive_s: float = KEEPALIVE_TIMEOUT_S,
@@ -92,8 +92,7 @@ class HttpClient:
 class BlockingHttpClient:
     """A synchronous HTTP client that supports proxies. Call `close` after use."""
 
-    def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
-        tls = httpx2.create_ssl_context(tls, trust_env=False)
+    def __init__(self, tls: ssl.SSLContext | Literal[False], *, proxy: str | None = None) -> None:
         limits = httpx2.Limits(keepalive_expiry=KEEPALIVE_TIMEOUT_S)
         pool = httpx2.HTTPTransport(tls, trust_env=False, limits=limits, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)

@@ -20,20 +20,21 @@ from quorate.adapters.etcd.member_config import MemberTls
 _SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, False, False, False)
 
 
-def certificates(directory: Path) -> MemberTls:
-    """Write a CA, and a certificate with its key, into `directory`.
+def certificates(directory: Path, *, has_key_usage: bool = True) -> MemberTls:
+    """Write a CA, and a certificate with its key, into `directory`. A CA from `openssl req -x509` has no key usage.
 
     The certificate is valid for servers and clients. The gateway of etcd uses the server's certificate when it connects
     to the gRPC port. Without client usage, the port would refuse the gateway.
     """
     authority_key, leaf_key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
-    authority = (
+    unsigned = (
         _builder("authority", "authority", authority_key)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(authority_key.public_key()), critical=False)
-        .add_extension(_SIGNS_CERTIFICATES, critical=True)
-        .sign(authority_key, hashes.SHA256())
     )
+    if has_key_usage:
+        unsigned = unsigned.add_extension(_SIGNS_CERTIFICATES, critical=True)
+    authority = unsigned.sign(authority_key, hashes.SHA256())
     leaf = (
         _builder("member", "authority", leaf_key)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(authority_key.public_key()), critical=False)

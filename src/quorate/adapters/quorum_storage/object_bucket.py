@@ -167,12 +167,13 @@ class Bucket:
 
         from quorate.runtime.http_clients import BlockingHttpClient
         from quorate.runtime.http_requests import HttpRequest
+        from quorate.runtime.tls import system_ca_context
 
         assert isinstance(self._address, AzureAddress)
         url = f"{self._address.endpoint}/{self._address.container}/{self.key(name)}?{opened.sas_token}"
         known = getproxies()  # obstore uses the proxy of the environment, so this request must too
         proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
-        with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
+        with contextlib.closing(BlockingHttpClient(system_ca_context(opened.ca), proxy=proxy)) as http:
             status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, max_bytes=0, truncate=True)).status
         if status in {401, 403}:
             raise BucketAccessDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")

@@ -6,7 +6,6 @@ different records, and cause split brain. So every setting that affects the reco
 
 from __future__ import annotations
 
-import ssl
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Final, cast
@@ -32,11 +31,11 @@ _NO_RETRIES: Final[RetryConfig] = {"max_retries": 0}
 
 @dataclass(frozen=True, slots=True, repr=False)
 class ObjectStoreClient:
-    """An object store client, plus the SAS token and TLS context for requests that bypass obstore."""
+    """An object store client, plus the SAS token and the CA for requests that bypass obstore."""
 
     store: S3Store | AzureStore
     sas_token: str
-    context: ssl.SSLContext | None
+    ca: bytes
 
 
 def open_object_store(
@@ -51,16 +50,15 @@ def open_object_store(
         "connect_timeout": timedelta(seconds=timeout_s),
         "timeout": timedelta(seconds=timeout_s),
     }
-    context = ssl.create_default_context() if credentials.ca else None
-    if context is not None:
-        context.load_verify_locations(cadata=credentials.ca.decode())
+    if credentials.ca:
         client["root_certificate"] = credentials.ca
     sas_token = credentials.sas_token.lstrip("?")
     match address:
         case S3Address():
-            return ObjectStoreClient(_s3(address, credentials, client), "", context)
+            return ObjectStoreClient(_s3(address, credentials, client), "", credentials.ca)
         case AzureAddress():
-            return ObjectStoreClient(_azure(address, credentials.account_key, sas_token, client), sas_token, context)
+            store = _azure(address, credentials.account_key, sas_token, client)
+            return ObjectStoreClient(store, sas_token, credentials.ca)
 
 
 def _s3(address: S3Address, credentials: ObjectStoreCredentials, client: ClientConfig) -> S3Store:

@@ -299,7 +299,7 @@ class WitnessMemberRunner:
             writer.transport.abort()
             serving.discard(writer)
 
-        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))  # noqa: TID251 - our own CA
         context.verify_mode = ssl.CERT_REQUIRED
         context.load_cert_chain(self._tls.certificate, self._tls.key)
         server: asyncio.Server | None = None
