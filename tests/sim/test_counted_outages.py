@@ -82,3 +82,27 @@ def test_voter_that_is_lost_with_the_coordinator_is_in_the_same_incident() -> No
             recorder.update(loop.view, None, world.now, world.now)
         world.run(world.now + 0.05)
     assert [set(one.nodes) for one in recorders[coordinator(world)].ended.values()] == [lost]
+
+
+@pytest.mark.parametrize("seed", range(1, 5))
+def test_after_a_majority_has_lost_power_no_group_is_assigned_to_a_node_that_has_not_rejoined(seed: int) -> None:
+    world = World(Options(seed=seed, nodes=3, quiet_after_s=60.0, end_s=90.0))
+    world.run(10.0)
+    first, second, survivor = (world.nodes[(coordinator(world) + step) % 3 + 1] for step in (-1, 0, 1))
+    assert survivor.service.loop is not None
+    view = survivor.service.loop.view
+    before = {(known.record.group, known.record.number) for known in view.assignments.values()}
+    previous = {known.record.incarnation for known in view.authority.members.values()}
+    previous.remove(survivor.service.loop.membership.incarnation)
+    for node in (first, second):
+        node.power_off()
+    world.run(20.0)
+    for node in (first, second):
+        node.power_on()
+    assigned = set[str]()
+    while world.now < 27.0:
+        world.run(world.now + 0.02)
+        made = (known.record for known in view.assignments.values())
+        assigned |= {one.incarnation for one in made if (one.group, one.number) not in before}
+    assert assigned
+    assert assigned.isdisjoint(previous)

@@ -62,6 +62,8 @@ def ranking_rules(
                 ranks_by_checks, partial(_checks_reason, placement_state, group, min(ranks_by_checks, default=0))
             )
         )
+    if mode == "failover" and (silent := placement_state.view.observed.silent_nodes):
+        found.append(RankingRule([node in silent for node in nodes], _reachable))  # they may have failed, too
     if group.anti_affinity_class_names and not enforces_anti_affinity(placement_state, group):
         found.append(
             RankingRule(
@@ -147,6 +149,10 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
 def _readiness(unready: Mapping[int, Reason | None], node: int, number: int) -> Reason:
     del number
     return unready[node] or Reason(code="others_not_ready", node=node)
+
+
+def _reachable(node: int, number: int) -> Reason:
+    return Reason(code="node_unreachable" if number else "others_unreachable", node=node)
 
 
 def _checks_reason(placement_state: PlacementState, group: GroupSpec, best: int, node: int, number: int) -> Reason:

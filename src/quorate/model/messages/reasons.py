@@ -94,7 +94,8 @@ REASONS: Final[Messages] = {
     ),
     "node_unreachable": Message(
         "{node} is unreachable",
-        cause="The node may keep its groups running, so it counts as up until it is fenced. It gets no new groups.",
+        cause="Its heartbeats are missing, but it is not declared down yet. If it may keep its groups running, it "
+        "gets no new groups, and counts as up until it is fenced.",
     ),
     "not_ready": Message(
         "{node} is not ready for the group{because:[: FINDING]}",
@@ -104,6 +105,10 @@ REASONS: Final[Messages] = {
     "others_not_ready": Message(
         "{node} is ready for the group, and the next node is not",
         cause="Nodes that have failed a readiness check come last.",
+    ),
+    "others_unreachable": Message(
+        "{node} is reachable, and the next node is not",
+        cause="In a failover, nodes whose heartbeats are missing come last, because they may have failed, too.",
     ),
     "readiness_awaited": Message(
         "{node} has just joined, and is checking for up to 30 s if it can start the group",
