@@ -226,3 +226,12 @@ def test_each_order_of_stops_and_starts_has_a_way_to_a_working_store(cluster: st
         (forced,) = chosen
         assert state.newness[forced - 1] == max(state.newness[node - 1] for node in state.current)
         check_all_find_the_database(replace(state, voters=frozenset({forced}), running=frozenset(state.nodes)))
+
+
+def test_isolated_nodes_give_a_figure_by_which_the_administrator_can_choose_between_them() -> None:
+    specs = [NodeSpec(node=node, name=f"n{node}") for node in (1, 2, 3)]
+    for node, last_entry in ((1, 4711), (2, 4715)):
+        log = RaftLogPosition("a", last_entry)
+        forcing = plan_force_quorum(node, log, (), nodes=(1, 2, 3), voters=frozenset({1, 2, 3}))
+        assert forcing is not None
+        assert f"(Raft index {last_entry}; if an isolated node shows a higher" in force_quorum_remedy(forcing, specs)

@@ -113,8 +113,11 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
             f"Or continue without {absent}, and lose the changes that only {they}. "
             f"First make sure that {absent} {are} off, or groups will run twice."
         )
+    newest = "which has the newest data of the nodes that respond"
+    if absent and forcing.last_entry:
+        newest += f" (Raft index {forcing.last_entry}; if an isolated node shows a higher one, use that node instead)"
     return (
-        f"{condition} Run only on {named[forcing.node]}, which has the newest data of the nodes that respond: "
+        f"{condition} Run only on {named[forcing.node]}, {newest}: "
         f"systemctl stop quorate; quorate cluster start --force-quorum{without}; systemctl start quorate"
     )
 

@@ -22,6 +22,8 @@ class ForceQuorumPlan(LocalValue):
     """The nodes that must be off."""
     without: frozenset[int]
     """The nodes and the quorum resource that the command must name."""
+    last_entry: int
+    """The index of the last Raft log entry on `node`; 0 if unknown. It compares nodes that do not hear each other."""
 
 
 def nodes_with_etcd_leader(epoch: int, heard: Collection[PeerObservation]) -> frozenset[int]:
@@ -65,4 +67,5 @@ def plan_force_quorum(
         return None
     newest = max(entries, key=entries.__getitem__, default=node)
     # Another node may know other voters than this one.
-    return ForceQuorumPlan(newest, absent, (voters | (absent if newest == node else frozenset(nodes))) - {newest})
+    without = (voters | (absent if newest == node else frozenset(nodes))) - {newest}
+    return ForceQuorumPlan(newest, absent, without, entries.get(newest, 0))
