@@ -10,10 +10,9 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
 from quorate.core.explain.placement_cause import describe_down_cause
-from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS
+from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS, MAX_INCIDENT_DURATION_S
 from quorate.core.incidents.recorder import (
     COORDINATOR_WRITE_WAIT_S,
-    MAX_INCIDENT_DURATION_S,
     RELATED_FAILURE_WAIT_S,
     IncidentRecorder,
 )
@@ -125,6 +124,17 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
     ]
     assert incident.began_s == WALL_S + 9.5
     assert not seen.book.in_progress
+
+
+def test_incident_counts_from_the_last_heartbeat_if_the_node_is_down_and_up_again_in_one_update() -> None:
+    """A node that waits to rejoin is admitted some milliseconds after it was declared down."""
+    seen = Watched()
+    seen.suspected(2, 20.0, silent_ms=10_000)
+    seen.cluster.member(2, incarnation_id="b")
+    seen.see(22.0, [keys.member_key(2)])
+    seen.decided("g", 22.1)
+    seen.said("g", 22.2)
+    assert seen.one().duration_ms == 12_200
 
 
 @pytest.mark.parametrize("has_booted", [True, False])
@@ -297,6 +307,26 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
     assert (61_400, "n2", "kills group g: it was suspended for 60 s, which is its suspend_timeout_s") in told(
         seen.one()
     )
+
+
+def test_timeline_has_the_killed_instances_of_a_node_whose_daemon_has_restarted() -> None:
+    seen = Watched()
+    cluster = seen.cluster
+    cluster.group("c", instances=3)
+    cluster.resource("c-r", "c", can_be_cloned=True)
+    cluster.assigned(3, "c@3")
+    seen.see(1.0, None)
+    for node in (2, 3):
+        again = MemberRecord(node=node, state="up", incarnation=f"{node}.b", at_s=WALL_S + 80, stopped_at_s=WALL_S + 10)
+        cluster.put(keys.member_key(node), again)
+        seen.see(80.0, [keys.member_key(node)])
+    seen.decided("g", 80.1)
+    seen.said("g", 80.2)
+    back = LeaseGapReport(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
+    cluster.put(key := keys.node_status_key(3, "lapses"), LeaseExpiryStatus(resumption=back))
+    seen.see(80.5, [key])
+    seen.see(100.0, [])
+    assert [node for _, node, what in told(seen.one()) if what.startswith("kills group c@n3")] == ["n3"]
 
 
 def test_suspicions_that_reach_the_store_late_belong_to_the_last_nodes_suspension() -> None:

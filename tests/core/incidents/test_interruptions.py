@@ -10,7 +10,7 @@ from quorate.core.incidents.interruptions import EndedInterruption, Interruption
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
-from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.monitoring.availability import GroupAvailability, Interruption
 from quorate.model.records import StorePosition, WatchEvent
@@ -44,6 +44,68 @@ def test_lost_node_interrupts_only_its_own_groups_until_they_work_again() -> Non
     cluster.status("h")
     recorder.update(cluster.view, [keys.group_status_key(cluster.view.assignments["h"].record.owner, "h")], 22.0)
     assert (recorder.open, recorder.ended) == ({}, [EndedInterruption("h", lost, 22.0)])
+
+
+def suspect(cluster: Cluster, recorder: InterruptionRecorder, node: int, at_s: float, silent_ms: int) -> None:
+    suspicion = SuspicionRecord(id="s", author=1, epoch=1, silent_ms=silent_ms)
+    cluster.put(keys.member_key(node), replace(cluster.view.authority.members[node].record, suspicion=suspicion))
+    recorder.update(cluster.view, [keys.member_key(node)], at_s)
+
+
+def test_downtime_counts_from_the_last_heartbeat_if_the_node_is_down_and_up_again_in_one_update() -> None:
+    cluster, recorder = watched()
+    suspect(cluster, recorder, 2, 20.0, silent_ms=10_000)
+    cluster.member(2, incarnation_id="b")
+    recorder.update(cluster.view, [keys.member_key(2)], 22.0)
+    assert recorder.open == {"h": Interruption(since_s=10.0, cause="node_failure")}
+
+
+def after_power_loss() -> tuple[Cluster, InterruptionRecorder]:
+    """Return a cluster whose node 1 has started at second 15, has formed the cluster at 20, and runs g again."""
+    cluster, recorder = watched()
+    cluster.put(keys.COORDINATOR, CoordinatorRecord(node=1, epoch=2, has_formed=True))
+    cluster.put(keys.member_key(1), MemberRecord(node=1, state="up", incarnation="1.b", at_s=20.0, stopped_at_s=15.0))
+    recorder.update(cluster.view, [keys.COORDINATOR, keys.member_key(1)], 20.0)
+    cluster.assigned(1, "g", number=2)
+    cluster.status("g")
+    recorder.update(cluster.view, None, 20.1)
+    return cluster, recorder
+
+
+@pytest.mark.parametrize(("started_s", "first_start_s"), [(22.0, 15.0), (12.0, 12.0)], ids=["later", "earlier"])
+def test_after_a_power_loss_all_groups_count_from_the_start_of_the_first_node(
+    started_s: float, first_start_s: float
+) -> None:
+    cluster, recorder = after_power_loss()
+    suspect(cluster, recorder, 2, 20.4, silent_ms=300)
+    lost = MemberRecord(node=2, state="down", incarnation="2.a", proof="lease_over", at_s=22.0, stopped_at_s=started_s)
+    cluster.put(keys.member_key(2), lost)
+    recorder.update(cluster.view, [keys.member_key(2)], 22.0)
+    outage = Interruption(since_s=first_start_s, cause="node_failure")
+    assert (recorder.open, recorder.ended) == ({"h": outage}, [EndedInterruption("g", outage, 20.1)])
+
+
+def test_node_that_fails_soon_after_a_power_loss_has_an_outage_of_its_own() -> None:
+    cluster, recorder = after_power_loss()
+    cluster.member(1, up=False, incarnation_id="b")
+    recorder.update(cluster.view, [keys.member_key(1)], 50.0)
+    assert recorder.open == {"g": Interruption(since_s=50.0, cause="node_failure")}
+
+
+@pytest.mark.parametrize(
+    ("changed_at_s", "since_s"),
+    [(8.0, 20.0), (21.2, 21.2), (99.0, 21.5)],
+    ids=["the previous daemon has stopped it", "the new daemon has stopped it", "the owner's clock is ahead"],
+)
+def test_move_counts_from_the_stop_if_the_owners_daemon_restarts_before_it_reports_that(
+    changed_at_s: float, since_s: float
+) -> None:
+    cluster, recorder = watched()
+    cluster.assigned(1, "g", number=2, phase="stop", to=2, cause="moved")
+    recorder.update(cluster.view, [keys.ASSIGNMENT + "g"], 20.0)
+    cluster.status(states="offline", changed_at_s=changed_at_s, stopped=True)
+    recorder.update(cluster.view, [keys.group_status_key(1, "g")], 21.5)
+    assert recorder.open == {"g": Interruption(since_s=since_s, cause="planned_move")}
 
 
 def test_new_resource_interrupts_its_group_until_it_is_online() -> None:

@@ -213,7 +213,7 @@ async def test_earlier_failover_does_not_delay_the_record_of_a_network_outage(wo
 def start_daemon(world: NodeInMemory, root: Path, incarnation: str) -> Follower:
     follower = Follower(world, root=root)
     follower.context.report = replace(REPORT, incarnation=incarnation)
-    follower.task.restore()
+    follower.task.saved.restore()
     return follower
 
 
@@ -230,7 +230,7 @@ async def test_interruption_that_is_not_stored_yet_survives_a_restart_of_the_dae
     if ends == "before the restart":
         await world.report_desired_states("web")
         previous.see()
-    await previous.task.save()
+    await previous.task.saved.save()
     if ends == "between the daemons":
         group = world.group_id("web")
         known = world.view.facts[1, group].record
@@ -252,7 +252,7 @@ async def test_node_that_was_away_does_not_continue_the_interruptions_that_it_kn
     await previous.write()
     await world.report_states("web", {"site": "failed"})
     previous.see()
-    await previous.task.save()
+    await previous.task.saved.save()
     world.now_s += 100
     await world.report_desired_states("web")
     await start_daemon(world, tmp_path, "1.b").write()
@@ -325,3 +325,19 @@ async def test_time_without_a_majority_counts_for_groups_that_stopped(world: Nod
     found = {one.group: one.interrupted_s for one in (await list_availability(world, None)).groups}
     assert found == {"web": 1005, "other": 0}, "the other group ran on"
     assert "no_majority" in str(await list_availability(world, None))
+
+
+async def test_node_that_fails_a_minute_after_the_majority_is_back_has_served_meanwhile(world: NodeInMemory) -> None:
+    await Follower(world).write()
+    world.now_s += 1000
+    restarted = Follower(world)
+    await restarted.write()
+    world.now_s += 60
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    restarted.see()
+    world.now_s += 5
+    await world.assign("web", 2, 2, cause="node_lost")
+    await world.report_desired_states("web")
+    restarted.see()
+    await restarted.write()
+    assert await causes(world) == {"node_failure": (1, 5)}

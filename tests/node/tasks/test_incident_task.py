@@ -10,17 +10,20 @@ from pathlib import Path
 import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from in_memory.task_context import GivenContext
+from in_memory.task_context import NOWHERE, REPORT, GivenContext
 
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change
+from quorate.core.incidents.inherited import INHERITED_WRITE_WAIT_S
 from quorate.core.incidents.planned_moves import MOVE_QUIET_PERIOD_S
 from quorate.core.incidents.recorder import COORDINATOR_WRITE_WAIT_S
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.resources.workload import ResourceStatus
 from quorate.node.tasks.monitoring import incidents
 from quorate.node.tasks.monitoring.incidents import MAX_PLANNED_MOVE_RECORDS, IncidentTask
 from quorate.output.changes import change_entry
@@ -33,11 +36,11 @@ NOW = dt.datetime(2026, 12, 20, tzinfo=dt.UTC)
 class Follower:
     """The task of a node, which sees each change of the cache. `now_s` is its clock."""
 
-    def __init__(self, world: NodeInMemory, *, leads: bool, node: int = 1) -> None:
+    def __init__(self, world: NodeInMemory, *, leads: bool, node: int = 1, root: Path = NOWHERE) -> None:
         self.world, self.now_s = world, 100.0
-        context = GivenContext(world.view, world.store)
+        context = GivenContext(world.view, world.store, root=root)
         context.is_coordinator, context.clock = leads, world.wall_time_s
-        context.node = node
+        context.node, context.report = node, REPORT
         self.measurements = context.measurements
         self.task = IncidentTask(context, lambda: self.now_s)
         self.task.on_change(None)
@@ -127,8 +130,74 @@ async def test_other_node_stores_an_incident_that_a_restarted_coordinator_has_mi
     assert [(one.record.nodes, one.record.recorded_by) for one in world.view.incidents.values()] == [((1,), 2)]
 
 
+def restart_daemon(world: NodeInMemory, root: Path, now_s: float) -> Follower:
+    """Start the next daemon of the coordinator, node 2, with what the previous one has saved."""
+    follower = Follower(world, leads=True, node=2, root=root)
+    follower.now_s = now_s
+    follower.task.saved.restore()
+    return follower
+
+
+async def begin_failover(world: NodeInMemory, *followers: Follower) -> None:
+    """Let node 1 fail at second 100, and assign its group to node 2."""
+    await world.put((keys.member_key(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
+    await world.assign("web", 2, 2, cause="node_lost")
+    for follower in followers:
+        follower.task.on_change(None)
+
+
+async def come_online(world: NodeInMemory, *, ago_s: float = 0.0) -> None:
+    await world.report_desired_states("web")
+    status = world.view.facts[2, world.group_id("web")].record
+    online = dict.fromkeys(status.resources, ResourceStatus(state="online", changed_at_s=world.wall_time_s() - ago_s))
+    await world.put((keys.group_status_key(2, status.group), replace(status, resources=online)))
+
+
+@pytest.mark.parametrize("ends", ["before the restart", "between the daemons", "after two restarts"])
+async def test_incident_survives_a_restart_of_the_only_daemon_that_has_seen_it(
+    world: NodeInMemory, tmp_path: Path, ends: str
+) -> None:
+    daemon = Follower(world, leads=True, node=2, root=tmp_path)
+    await begin_failover(world, daemon)
+    if ends == "before the restart":
+        daemon.now_s = 103.0
+        await come_online(world)
+        daemon.task.on_change(None)
+    await daemon.task.saved.save()
+    if ends == "between the daemons":
+        await come_online(world, ago_s=2.0)
+    daemon = restart_daemon(world, tmp_path, 102.0 if ends == "after two restarts" else 105.0)
+    if ends == "after two restarts":
+        await daemon.task.saved.save()
+        daemon = restart_daemon(world, tmp_path, 103.0)
+        await come_online(world)
+        daemon.task.on_change(None)
+    daemon.now_s += INHERITED_WRITE_WAIT_S
+    await daemon.write()
+    (stored,) = world.view.incidents.values()
+    assert stored.record.summary.endswith("; group web is online on node2, 3.00 s after the failure")
+    before = world.engine.engine.revision
+    await daemon.write()
+    assert world.engine.engine.revision == before
+
+
+async def test_restarted_daemon_leaves_an_incident_to_a_node_that_has_seen_all_of_it(
+    world: NodeInMemory, tmp_path: Path
+) -> None:
+    previous, witness = Follower(world, leads=True, node=2, root=tmp_path), Follower(world, leads=False, node=3)
+    previous.now_s = witness.now_s = 101.0
+    await begin_failover(world, previous, witness)
+    await previous.task.saved.save()
+    await come_online(world)
+    witness.task.on_change(None)
+    daemon = restart_daemon(world, tmp_path, 102.0)
+    for follower, wait_s in ((daemon, COORDINATOR_WRITE_WAIT_S), (witness, COORDINATOR_WRITE_WAIT_S), (daemon, 60.0)):
+        follower.now_s += wait_s
+        await follower.write()
+    assert [one.record.recorded_by for one in world.view.incidents.values()] == [3]
+
+
 async def test_incident_is_stored_as_soon_as_it_has_ended(world: NodeInMemory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An incident that is not stored yet is lost if the daemons restart."""
     monkeypatch.setattr(incidents, "POLL_INTERVAL_S", 3600.0)
     coordinator = Follower(world, leads=True)
     async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:

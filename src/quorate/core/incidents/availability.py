@@ -31,7 +31,6 @@ COORDINATOR_LIVENESS_PERIOD_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
 ASSUME_QUORUM_LOSS_AFTER_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
-QUORUM_LOSS_BACKDATE_WINDOW_S: Final = 120.0
 AVAILABILITY_RETENTION_MONTHS: Final = 13
 
 MonthResolver = Callable[[float], tuple[str, float]]
@@ -123,7 +122,7 @@ def record_quorum_loss(
     if last is None or wall_s - last.at_s < ASSUME_QUORUM_LOSS_AFTER_S:
         return
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
-    recorder.gap, recorder.gap_counts_until_s = gap, wall_s + QUORUM_LOSS_BACKDATE_WINDOW_S
+    recorder.add_cluster_outage(view, gap, wall_s)
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in EXCLUDED_DOWNTIME_CAUSES
         if group in view.stored_groups and was_counted:

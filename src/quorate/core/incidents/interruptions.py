@@ -20,6 +20,7 @@ from quorate.core.incidents.lease_expiry import (
     serving_time_after_loss_s,
 )
 from quorate.core.incidents.service_probes import groups_with_failed_probes, unreachable_targets
+from quorate.core.network.discovery import timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
@@ -55,7 +56,6 @@ class EndedInterruption(Value, frozen=True):
 class KnownInterruptions(Value, frozen=True, kw_only=True):
     """The interruptions that a daemon saves, so that they survive its restart."""
 
-    incarnation: str
     open: dict[str, Interruption] = {}
     ended: tuple[EndedInterruption, ...] = ()
 
@@ -88,30 +88,22 @@ class InterruptionRecorder:
         """For each cloned group, the assignments of the instances that have worked last."""
         self._worked_under: dict[str, int] = {}
         """The number of the last assignment under which each group has worked. Its move is over."""
-        self.gap: Interruption | None = None
-        """The long period without a coordinator before this node took the role, if any. Node failures detected
-        before `gap_counts_until_s` are attributed to it."""
-        self.gap_counts_until_s = 0.0
+        self._stop_ordered_s: dict[str, tuple[int, float]] = {}
+        """For each group that its owner should stop: the assignment's number, and when it arrived."""
+        self._incarnations: dict[int, str] = {}
+        """The incarnation of each node that is up."""
+        self._cluster_outage: tuple[Interruption, float] | None = None
+        """The last period without a coordinator, and the time until which the loss of a node belongs to it."""
         self._last_failure_s: dict[str, float] = {}
         """When a resource of each group last failed. A quick restart is over before its owner has reported it."""
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, wall_s: float) -> None:
         """Update the groups' interruptions after the store keys in `changed` were modified (None: all keys)."""
         kept = None if changed is None else list(changed)
-        if kept is None or any(key.startswith(keys.MEMBER) for key in kept):
-            for node, known in view.authority.members.items():
-                if (suspicion := known.record.suspicion) is not None:
-                    suspected_s = wall_s - suspicion.age_s(self._node, wall_s)
-                    self._silent_since_s.setdefault(node, suspected_s - suspicion.silent_ms / 1000)
-                elif known.record.state == "up":
-                    self._silent_since_s.pop(node, None)
-                if not (written_s := known.record.stopped_at_s):
-                    self._stopped_s.pop(node, None)
-                elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
-                    self._stopped_s[node] = (
-                        written_s,
-                        wall_s - seconds_since_lease_loss(view, known.record, self._node, wall_s),
-                    )
+        have_members_changed = kept is None or any(key.startswith(keys.MEMBER) for key in kept)
+        if have_members_changed:
+            self._track_failure_times(view, wall_s)
+            self._track_cluster_restart(view, wall_s)
         # Whether a failed probe counts depends on many records, also those of other nodes and of networks.
         previous, self._probed = self._probed, groups_with_failed_probes(view)
         groups = view.stored_groups.keys() | self.open.keys() if kept is None else _affected_groups(view, kept)
@@ -119,6 +111,10 @@ class InterruptionRecorder:
             if kept is not None and group not in self._last_failure_s:
                 self.open[group] = Interruption(since_s=wall_s, cause="on_request")  # its first start is requested
             self._update_group(view, group, wall_s)
+        # This comes last, because one update can bring both the end of an incarnation and the next one.
+        for node, known in view.authority.up().items() if have_members_changed else ():
+            if known.record.suspicion is None:
+                self._silent_since_s.pop(node, None)
         for node, resumption in self._resumptions.poll(view, wall_s):
             if not resumption.is_new_incarnation:
                 self._add_suspension(view, node, resumption, wall_s)
@@ -133,6 +129,49 @@ class InterruptionRecorder:
         for group, since_s, until_s in self._clones.new_periods(view, stopped_s, wall_s):
             self._add_downtime(group, since_s, until_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - INTERRUPTION_RETENTION_S]
+
+    def _track_failure_times(self, view: ClusterView, wall_s: float) -> None:
+        for node, known in view.authority.members.items():
+            if (suspicion := known.record.suspicion) is not None:
+                suspected_s = wall_s - suspicion.age_s(self._node, wall_s)
+                self._silent_since_s.setdefault(node, suspected_s - suspicion.silent_ms / 1000)
+            if not (written_s := known.record.stopped_at_s):
+                self._stopped_s.pop(node, None)
+            elif node not in self._stopped_s or self._stopped_s[node][0] != written_s:
+                stopped_s = wall_s - seconds_since_lease_loss(view, known.record, self._node, wall_s)
+                self._stopped_s[node] = written_s, stopped_s
+
+    def _track_cluster_restart(self, view: ClusterView, wall_s: float) -> None:
+        """If a node has formed the cluster again after a reboot, count from the first start of any lost node."""
+        previous = self._incarnations
+        self._incarnations = {node: known.record.incarnation for node, known in view.authority.up().items()}
+        lost = [node for node, incarnation in previous.items() if self._incarnations.get(node) != incarnation]
+        coordinator = view.authority.coordinator.record if view.authority.coordinator is not None else None
+        if coordinator and coordinator.node in lost and coordinator.has_formed and not coordinator.machine_kept_running:
+            self.add_cluster_outage(view, Interruption(since_s=wall_s, cause="node_failure"), wall_s)
+        if self._cluster_outage is not None and lost:
+            outage, until_s = self._cluster_outage
+            first_s = min(self._failure_time(view, node, wall_s) for node in lost)
+            if first_s < min(outage.since_s, until_s) and outage.cause == "node_failure":
+                self._cluster_outage = replace(outage, since_s=first_s), until_s
+                self.open = {group: self._with_cluster_outage(one) for group, one in self.open.items()}
+                self.ended = [
+                    replace(one, interruption=self._with_cluster_outage(one.interruption))
+                    if one.until_s >= outage.since_s
+                    else one
+                    for one in self.ended
+                ]
+
+    def add_cluster_outage(self, view: ClusterView, outage: Interruption, until_s: float) -> None:
+        """Record a period without a coordinator. Nodes that are still missing at its end were lost in it."""
+        self._cluster_outage = outage, until_s + timings_of(view.cluster_spec).takeover_bound_s
+
+    def _with_cluster_outage(self, one: Interruption) -> Interruption:
+        """Return the outage of the cluster instead of a node failure that belongs to it."""
+        if self._cluster_outage is None or one.cause != "node_failure":
+            return one
+        outage, until_s = self._cluster_outage
+        return outage if outage.since_s <= one.since_s < until_s else one
 
     def _add_suspension(self, view: ClusterView, node: int, resumption: LeaseGapReport, wall_s: float) -> None:
         """Record the downtime that a node's groups had between the expiry and the renewal of the node's lease."""
@@ -197,14 +236,14 @@ class InterruptionRecorder:
         known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended if one.until_s >= began_s))
         return {group for group, one in known if one.cause == "node_failure"}
 
-    def known(self, incarnation: str) -> KnownInterruptions:
+    def known(self) -> KnownInterruptions:
         """Return the current and recent interruptions, to be saved across a restart of the daemon."""
         starting = {
             group: Interruption(since_s=one.since_s, cause="on_request")
             for group, one in self.open.items()
             if group in self._requested
         }
-        return KnownInterruptions(incarnation=incarnation, open=self.open | starting, ended=tuple(self.ended))
+        return KnownInterruptions(open=self.open | starting, ended=tuple(self.ended))
 
     def take_over(self, view: ClusterView, previous: KnownInterruptions) -> None:
         """Add the interruptions that the previous daemon of this node knew. Call this after the first `update`."""
@@ -222,8 +261,9 @@ class InterruptionRecorder:
             self.ended.insert(0, EndedInterruption(group, earlier, online_s))
 
     def _update_group(self, view: ClusterView, group: str, wall_s: float) -> None:
-        known = self.open.get(group)
+        known, stop_ordered_s = self.open.get(group), self._stop_order_time(view, group, wall_s)
         if group not in view.groups:
+            self._stop_ordered_s.pop(group, None)
             self.open.pop(group, None)
             self._last_failure_s.pop(group, None)
             self._owners.pop(group, None)
@@ -258,13 +298,22 @@ class InterruptionRecorder:
         since_s = wall_s
         if cause == "node_failure":
             since_s = self._failure_time(view, owner, wall_s)
+        elif cause == "planned_move" and stop_ordered_s is not None:
+            since_s = max(stop_ordered_s, min(_first_stop_s(view, group), wall_s))  # the owner's clock may differ
         if known is not None:
             del self.open[group]
             self.ended.append(EndedInterruption(group, known, max(known.since_s, since_s)))
         if cause is not None:
-            one = Interruption(since_s=since_s, cause=cause)
-            is_from_before = cause == "node_failure" and self.gap is not None and wall_s < self.gap_counts_until_s
-            self.open[group] = self.gap if self.gap is not None and is_from_before else one
+            self.open[group] = self._with_cluster_outage(Interruption(since_s=since_s, cause=cause))
+
+    def _stop_order_time(self, view: ClusterView, group: str, wall_s: float) -> float | None:
+        """Return when the group's current order to stop arrived; None if it has none."""
+        known, seen = view.assignments.get(group), self._stop_ordered_s.pop(group, None)
+        if known is None or known.record.phase != "stop":
+            return None
+        ordered_s = seen[1] if seen is not None and seen[0] == known.record.number else wall_s
+        self._stop_ordered_s[group] = known.record.number, ordered_s
+        return ordered_s
 
     def _cause_and_owner(self, view: ClusterView, group: str, wall_s: float) -> tuple[InterruptionCause | None, int]:
         """Return why a group is down, and its owner. Just after a failover, return the owner that failed."""
@@ -370,6 +419,18 @@ def last_state_change_s(view: ClusterView, group: str) -> float:
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
+
+
+def _first_stop_s(view: ClusterView, group: str) -> float:
+    """Return when the first critical resource of a group left the state online, by its owner's clock; inf if unknown.
+
+    If the owner's daemon has restarted since, the result is when the resource came online.
+    """
+    report, members = view.facts.get((view.assignments[group].record.owner, group)), view.resources_of.get(group, {})
+    statuses = report.record.resources.items() if report is not None else ()
+    wanted = {own for own, spec in members.items() if spec.critical and should_be_online(spec, view.intent(group))}
+    stopped = (one for own, one in statuses if own in wanted and one.state != "online" and not one.is_spare)
+    return min((one.changed_at_s for one in stopped), default=math.inf)
 
 
 def last_failure_times(view: ClusterView, group: str) -> tuple[float, float]:

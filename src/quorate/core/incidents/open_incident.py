@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
+from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.incidents.interruptions import last_failure_times
 from quorate.core.incidents.lease_expiry import has_exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
+from quorate.model.base import MutableState
 from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.messages.events import TIMELINE_ENTRIES
 from quorate.model.messages.message import fill_template
 from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
+from quorate.model.resources.clones import instance_node
 from quorate.model.text.formatting import join_names, pluralize
 
+MAX_INCIDENT_DURATION_S = 1800.0
 MAX_DETAILED_GROUPS = 20
 MAX_GROUP_NAMES_IN_SUMMARY: Final = 3
 _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
@@ -28,13 +31,17 @@ _OUTCOMES: Final[dict[IncidentOutcome, str]] = {
 }
 
 
-class IncidentTimeline:
+class IncidentTimeline(MutableState):
     """Collects the timestamped events of one incident."""
 
-    def __init__(self) -> None:
-        self._entries: list[tuple[float, str, str]] = []
-        self._counts: Counter[str] = Counter()
-        self._latest: dict[str, tuple[float, str, str]] = {}
+    _entries: list[tuple[float, str, str]] = []
+    _counts: dict[str, int] = {}
+    _latest: dict[str, tuple[float, str, str]] = {}
+
+    @property
+    def last_s(self) -> float:
+        """The time of the newest event; 0.0 if there is none."""
+        return max((at_s for at_s, _, _ in (*self._entries, *self._latest.values())), default=0.0)
 
     def add(self, at_s: float, node: str, code: str, **values: object) -> None:
         """Add an event on `node` to the timeline. `code` selects the text from the message catalog."""
@@ -46,7 +53,7 @@ class IncidentTimeline:
         to = node_name(view, known.record.to) if known is not None else ""
         node = node_name(view, affected_group.owner) if code != "deleted" else ""
         entry = at_s, node, fill_template(TIMELINE_ENTRIES[code].text, {"group": affected_group.name, "to": to})
-        self._counts[code] += 1
+        self._counts[code] = self._counts.get(code, 0) + 1
         if of <= MAX_DETAILED_GROUPS or self._counts[code] == 1:
             self._entries.append(entry)
         else:
@@ -136,8 +143,8 @@ class OpenIncident:
     timeline: IncidentTimeline = field(default_factory=IncidentTimeline)
     lost: list[int] = field(default_factory=list)
     """The nodes whose incarnations have ended."""
-    lost_instances: list[str] = field(default_factory=list)
-    """The names of the clone instances that ran on the lost nodes. They do not fail over, so they are not tracked."""
+    lost_instances: dict[str, str] = field(default_factory=dict)
+    """The names of the clone instances on the lost nodes, by id. They do not fail over, so they are not tracked."""
     resumed: dict[int, LeaseGapReport] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
     kept_running: set[int] = field(default_factory=set)
@@ -169,7 +176,28 @@ class OpenIncident:
             at_s = lapsed_s + (spec.suspend_timeout_s if has_exceeded_suspend_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
-    def awaits_report(self, view: ClusterView) -> bool:
+    def groups_of(self, node: int) -> tuple[str, ...]:
+        """Return the ids of the groups and clone instances that a lost node owned."""
+        groups = (group for group, one in self.affected_groups.items() if one.previous == node)
+        return (*groups, *(own for own in self.lost_instances if instance_node(own) == node))
+
+    def advance_group(self, view: ClusterView, group: str, now_s: float) -> None:
+        """Record the progress that an unsettled group has made."""
+        affected_group = self.affected_groups[group]
+        if affected_group.movable_since_s is None and fencing_shortfall(view, group) is None:
+            affected_group.movable_since_s = now_s
+        for code in affected_group.update(view, now_s):
+            self.timeline.add_group_step(view, code, affected_group, len(self.affected_groups), now_s)
+        if affected_group.done:
+            self.unsettled_groups.discard(group)
+
+    def has_ended(self, view: ClusterView, now_s: float) -> bool:
+        """Return True if all groups have settled and no report is awaited, or if the incident has taken too long."""
+        # A node that keeps running may have waited for fencing for hours, before its groups could move.
+        is_overdue = now_s >= max(self.began_s, self.settled_s) + MAX_INCIDENT_DURATION_S
+        return is_overdue or not (self.unsettled_groups or (now_s < self.waits_until_s and self._awaits_report(view)))
+
+    def _awaits_report(self, view: ClusterView) -> bool:
         """Return True if another node may still report a lease expiry that belongs to this incident."""
         is_alone = len({*self.lost, *self.resumed}) == 1
         expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.kept_running)
@@ -213,7 +241,7 @@ class OpenIncident:
             durations=longest,
             groups=tuple(affected_group.record(one) for affected_group, one in each[:MAX_GROUPS_PER_INCIDENT]),
             more_groups=max(0, len(each) - MAX_GROUPS_PER_INCIDENT),
-            lost_instances=tuple(sorted(set(self.lost_instances))[:MAX_GROUPS_PER_INCIDENT]),
+            lost_instances=tuple(sorted(self.lost_instances.values())[:MAX_GROUPS_PER_INCIDENT]),
             timeline=self.timeline.entries(self.began_s),
         )
 
@@ -242,7 +270,7 @@ class OpenIncident:
             end = " and resumed" if others else ", none was restarted"
             outcomes.insert(0, suspended + (f", and a resource of {join_names(failed)} failed" if failed else end))
         if self.lost_instances:
-            outcomes.append(_describe_lost_instances(sorted(set(self.lost_instances))))
+            outcomes.append(_describe_lost_instances(sorted(self.lost_instances.values())))
         return "; ".join((self._cause(view), *(outcomes or ["no group had to move"])))
 
     def _cause(self, view: ClusterView) -> str:

@@ -47,7 +47,6 @@ from quorate.model.resources.workload import (
 )
 from quorate.model.text.formatting import pluralize
 
-MAX_INCIDENT_DURATION_S = 1800.0
 MAX_UNWRITTEN_INCIDENTS = 50
 SAME_CAUSE_WINDOW_S = 0.5
 """Node failures within this many seconds form one incident. For lease expiries, the lease duration is added."""
@@ -78,7 +77,7 @@ class IncidentRecorder:
         self._node = node
         self.ended: dict[str, Incident] = {}
         """Incidents that have ended but are not in the store yet, by id."""
-        self._open: dict[str, OpenIncident] = {}
+        self.open: dict[str, OpenIncident] = {}
         self._members: dict[int, MemberRecord] = {}
         self._suspected: dict[int, ObservedSuspicion] = {}
         self._failing: dict[str, tuple[float, str, str]] = {}
@@ -100,7 +99,7 @@ class IncidentRecorder:
     @property
     def in_progress(self) -> bool:
         """True if an incident is open, so that `update` must be called again even if nothing changes."""
-        return bool(self._open)
+        return bool(self.open)
 
     def update(self, view: ClusterView, changed: Iterable[str] | None, now_s: float, wall_s: float) -> None:
         """Update the incidents after the store keys in `changed` were modified (None: all keys).
@@ -123,7 +122,7 @@ class IncidentRecorder:
             self._cache_assignments(view, view.groups.keys())
             self._given_up = _already_failed_groups(view)
             for node, resumption in resumptions:
-                if not _has_incident_since(view, node, outage_period_s(resumption, wall_s)[0]):
+                if not has_incident_since(view, node, outage_period_s(resumption, wall_s)[0]):
                     self._add_resumption(view, node, resumption, now_s)
             return
         for node, resumption in resumptions:
@@ -139,7 +138,7 @@ class IncidentRecorder:
         self._track_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
-        for known in list(self._open.values()):
+        for known in list(self.open.values()):
             self._advance(
                 view,
                 known,
@@ -157,7 +156,7 @@ class IncidentRecorder:
         """Return the ended incidents that the coordinator should have stored by now, and that this node may store."""
         ended_by_s = now_s - COORDINATOR_WRITE_WAIT_S
         overdue = (one for own, one in self.ended.items() if self._ended_at_s.get(own, now_s) <= ended_by_s)
-        return [one for one in overdue if not any(_has_incident_since(view, node, one.began_s) for node in one.nodes)]
+        return [one for one in overdue if not any(has_incident_since(view, node, one.began_s) for node in one.nodes)]
 
     def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
@@ -172,7 +171,7 @@ class IncidentRecorder:
         if known is None or known.record.node == self._coordinator:
             return
         previous, self._coordinator = self._coordinator, known.record.node
-        for incident in self._open.values() if previous else ():
+        for incident in self.open.values() if previous else ():
             incident.timeline.add(now_s, node_name(view, self._coordinator), "coordinating")
             if previous in incident.lost and len(view.authority.up()) > 2:  # else no further node can be missing
                 incident.waits_until_s = max(incident.waits_until_s, now_s + _new_coordinator_wait_s(view))
@@ -186,12 +185,13 @@ class IncidentRecorder:
             return
         record = self._members[node] = known.record
         suspicion = record.suspicion
+        seen = self._suspected.get(node)  # one update can bring both the end of an incarnation and the next one
         if record.state == "up" and suspicion is None:
             self._suspected.pop(node, None)
         elif suspicion is not None and node not in self._suspected:
             at_s, silent_s = now_s - suspicion.age_s(self._node, wall_s), suspicion.silent_ms / 1000
             is_suspended = remaining_expulsions(view, wall_s) == 0
-            self._suspected[node] = ObservedSuspicion(
+            seen = self._suspected[node] = ObservedSuspicion(
                 record.incarnation, at_s, silent_s, suspicion.author, is_suspended
             )
         if before is None or before.state != "up":
@@ -207,7 +207,9 @@ class IncidentRecorder:
             and not (is_tested and self._is_idle(view, node))
         ):
             stopped_s = now_s - seconds_since_lease_loss(view, record, self._node, wall_s)
-            self._open_for_lost_node(view, before, proof, self._unused_id(known.revision), now_s, stopped_s)
+            self._suspected.pop(node, None)
+            seen = seen if seen is not None and seen.incarnation == before.incarnation else None
+            self._open_for_lost_node(view, before, proof, seen, now_s, stopped_s)
 
     def _is_idle(self, view: ClusterView, node: int) -> bool:
         """Return True if the loss of the node has interrupted no group."""
@@ -215,15 +217,19 @@ class IncidentRecorder:
         return not any(should_group_be_online(view.intent(group)) for group in owned)
 
     def _open_for_lost_node(
-        self, view: ClusterView, member: MemberRecord, proof: str, incident: str, now_s: float, stopped_s: float
+        self,
+        view: ClusterView,
+        member: MemberRecord,
+        proof: str,
+        seen: ObservedSuspicion | None,
+        now_s: float,
+        stopped_s: float,
     ) -> None:
         """Open an incident for a node that went down without a clean stop.
 
         `stopped_s` is the time at which the node lost its lease.
         """
-        seen = self._suspected.pop(member.node, None)
-        if seen is not None and seen.incarnation != member.incarnation:
-            seen = None
+        incident = self._unused_id(view.authority.members[member.node].revision)
         detected_s, silent_s = (seen.at_s, seen.silent_s) if seen is not None else (now_s, 0.0)
         proof_text, lost = proof_sentence(proof), node_name(view, member.node)
         began_s = min(min(detected_s - silent_s, stopped_s) + serving_time_after_loss_s(view, member.node), now_s)
@@ -260,14 +266,14 @@ class IncidentRecorder:
                 continue
             name = view.groups[stored].record.name
             if is_clone_instance(group):
-                made.lost_instances.append(f"{name}{INSTANCE_SEPARATOR}{lost}")
+                made.lost_instances[group] = f"{name}{INSTANCE_SEPARATOR}{lost}"
                 continue
             previous = made.affected_groups[group].previous if group in made.unsettled_groups else member.node
-            for other in self._open.values():
+            for other in self.open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")
             movable_since_s = now_s if fencing_shortfall(view, group) is None else None
             made.add_group(AffectedGroup(group, name, previous, member.node, movable_since_s, now.number))
-        self._open[made.id] = made
+        self.open[made.id] = made
 
     def _find_related_incident(
         self, view: ClusterView, node: int, began_s: float, until_s: float, *, has_run: bool
@@ -278,7 +284,7 @@ class IncidentRecorder:
         imprecise, so the tolerance grows by one lease duration.
         """
         lease_s = timings_of(view.cluster_spec).lease_s
-        for known in self._open.values():
+        for known in self.open.values():
             apart_s = SAME_CAUSE_WINDOW_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
             is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
             overlaps = known.began_s <= until_s and began_s <= max(known.began_s, known.resumed_s)
@@ -315,23 +321,23 @@ class IncidentRecorder:
                     )
                     one.finish("online", resumed_s + restarted_s)
                     made.unsettled_groups.remove(group)
-        self._open[made.id] = made
+        self.open[made.id] = made
 
     def _add_isolation(self, view: ClusterView, node: int, resumption: LeaseGapReport, now_s: float) -> None:
         """Record that `node` was partitioned, not down. Reclassify incidents in which no node was really down."""
-        for known in self._open.values():
+        for known in self.open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
                 known.resumed[node] = resumption
                 known.began_s = min(known.began_s, outage_period_s(resumption, now_s)[0])
                 # A daemon that started without a lease does not know which groups its node had.
-                owned = tuple(group for group, one in known.affected_groups.items() if one.previous == node)
+                killed = resumption.killed or known.groups_of(node)
                 lapsed_s = now_s - (resumption.ago_ms + resumption.suspended_ms) / 1000
-                known.add_killed_groups(view, node, replace(resumption, killed=resumption.killed or owned), lapsed_s)
+                known.add_killed_groups(view, node, replace(resumption, killed=killed), lapsed_s)
                 if known.resumed.keys() >= set(known.lost):
                     known.cause = "suspension"
 
     def _add_proof_entry(self, view: ClusterView, record: MemberRecord, now_s: float) -> None:
-        for known in self._open.values():
+        for known in self.open.values():
             if record.node in known.lost:
                 name = node_name(view, record.node)
                 known.timeline.add(now_s, name, "proved", proof=proof_sentence(record.proof))
@@ -342,7 +348,7 @@ class IncidentRecorder:
         assigned = view.assignments.get(group)
         status = view.group_status(assigned.record) if assigned is not None else None
         self._add_preempted_group(view, group, now_s)
-        if any(group in known.unsettled_groups for known in self._open.values()):
+        if any(group in known.unsettled_groups for known in self.open.values()):
             return
         if assigned is None or status is None or group not in view.groups:
             self._failing.pop(group, None)
@@ -371,14 +377,14 @@ class IncidentRecorder:
         self._given_up[group] = number
         made.add_group(AffectedGroup(group, spec.name, owner, owner, now_s, number, gave_up_s=now_s))
         del self._failing[group]
-        self._open[own_id] = made
+        self.open[own_id] = made
 
     def _unused_id(self, revision: int) -> str:
         """Return a unique incident id based on an etcd revision.
 
         One revision can open several incidents, for example if an owner reports several failed groups at once.
         """
-        used = {own for known in self._open.values() for own in (known.id, *known.revisions)}
+        used = {own for known in self.open.values() for own in (known.id, *known.revisions)}
         used |= {own for one in self.ended.values() for own in one.all_ids}
         ids = (str(revision), *(f"{revision}.{further}" for further in range(2, len(used) + 2)))
         return next(own for own in ids if own not in used)
@@ -396,7 +402,7 @@ class IncidentRecorder:
             f"{reason.subject}{INSTANCE_SEPARATOR}{node_name(view, reason.node)}" for reason in failed
         }
         name = view.groups[group].record.name
-        for known in self._open.values():
+        for known in self.open.values():
             if group not in known.unsettled_groups and any(
                 affected_group.name in preempting_groups for affected_group in known.affected_groups.values()
             ):
@@ -406,19 +412,10 @@ class IncidentRecorder:
 
     def _advance(self, view: ClusterView, known: OpenIncident, now_s: float, wall_s: float, groups: set[str]) -> None:
         for group in sorted(groups):
-            affected_group = known.affected_groups[group]
-            if affected_group.movable_since_s is None and fencing_shortfall(view, affected_group.group) is None:
-                affected_group.movable_since_s = now_s
-            for code in affected_group.update(view, now_s):
-                known.timeline.add_group_step(view, code, affected_group, len(known.affected_groups), now_s)
-            if affected_group.done:
-                known.unsettled_groups.discard(group)
-        # A node that keeps running may have waited for fencing for hours, before its groups could move.
-        overdue = now_s >= max(known.began_s, known.settled_s) + MAX_INCIDENT_DURATION_S
-        awaits_nodes = now_s < known.waits_until_s and known.awaits_report(view)
-        if (known.unsettled_groups or awaits_nodes) and not overdue:
+            known.advance_group(view, group, now_s)
+        if not known.has_ended(view, now_s):
             return
-        del self._open[known.id]
+        del self.open[known.id]
         self.ended[known.id] = known.record(view, now_s, wall_s)
         was_away = known.cause == "node_lost" and self._node in known.lost
         if self._begun_s is not None and self._begun_s < known.began_s and not was_away:
@@ -427,7 +424,7 @@ class IncidentRecorder:
             del self.ended[next(iter(self.ended))]
 
 
-def _has_incident_since(view: ClusterView, node: int, wall_s: float) -> bool:
+def has_incident_since(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if a stored incident of the node has ended after the wall-clock time `wall_s`."""
     incidents = (known.record for known in view.incidents.values())
     return any(node in one.nodes and one.began_s + one.duration_ms / 1000 > wall_s for one in incidents)

@@ -94,6 +94,8 @@ class FilePaths:
         """A copy of `local_alerts` that survives a reboot."""
         self.interruptions: Final = self.run / "interruptions.json"
         """The current and recent interruptions of groups, for the next daemon."""
+        self.incidents: Final = self.run / "incidents.json"
+        """The incidents that are not stored yet, for the next daemon."""
         self.boot_id: Final = self.run / "boot_id"
         """A file whose content is unique to this boot. A reboot removes it."""
         self.watchdog_marker: Final = self.state / "watchdog-armed"

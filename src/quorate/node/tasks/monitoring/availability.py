@@ -8,7 +8,6 @@ each daemon also saves the outages in a file for the next one.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Collection
 from functools import partial
 from typing import Final
@@ -20,14 +19,12 @@ from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.monitoring.availability import CoordinatorLastActive, GroupAvailability
 from quorate.model.records import Delete, KeyUnchanged, Put, Write
-from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.node.tasks.monitoring.saved_state import SavedState
 from quorate.ports.store import StoreError
-from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 5.0
-MIN_SAVE_INTERVAL_S: Final = 0.2
 STORE_READ_TIMEOUT_S: Final = 15.0
 MAX_WRITES_PER_TRANSACTION: Final = 200
 
@@ -42,44 +39,15 @@ class AvailabilityTask:
         self._cached_epoch = 0
         """The epoch of the coordinator for which `_cached` is valid; 0 if the records must be read again."""
         self._last = CoordinatorLastActive(at_s=0.0)
-        self._saved: KnownInterruptions | None = None
-        self._has_changed = asyncio.Event()
+        take_over = partial(self.recorder.take_over, self._view)
+        self.saved = SavedState(
+            context, context.file_paths.interruptions, KnownInterruptions, self.recorder.known, take_over
+        )
 
     def on_change(self, changed: Collection[str] | None) -> None:
         """Update the tracked group outages after a cache update. `changed` is None if any key may have changed."""
         self.recorder.update(self._view, changed, self._context.wall_time_s())
-        self._has_changed.set()
-
-    async def keep_for_next_daemon(self) -> None:
-        """Take over the outages that the previous daemon knew, and then save them after each change."""
-        await self._has_changed.wait()
-        while self._context.report is None:
-            await self._context.stepped()
-        if self._saved is None:
-            self.restore()
-        while True:
-            self._has_changed.clear()
-            await self.save()
-            await asyncio.sleep(MIN_SAVE_INTERVAL_S)
-            await self._has_changed.wait()
-
-    def restore(self) -> None:
-        """Read the saved outages. Ignore those of an ended incarnation: other nodes have recorded them since."""
-        with contextlib.suppress(OSError, CorruptData):  # the file is in memory, so this cannot block
-            self._saved = decode(self._context.file_paths.interruptions.read_bytes(), KnownInterruptions)
-            if self._saved.incarnation == self._incarnation:
-                self.recorder.take_over(self._view, self._saved)
-
-    async def save(self) -> None:
-        """Write the interruptions to their file if they have changed. Ignore a write error."""
-        if (known := self.recorder.known(self._incarnation)) != self._saved:
-            with contextlib.suppress(OSError):
-                await in_thread(write_file_atomically, self._context.file_paths.interruptions, encode(known))
-            self._saved = known
-
-    @property
-    def _incarnation(self) -> str:
-        return self._context.report.incarnation if self._context.report is not None else ""
+        self.saved.has_changed.set()
 
     async def run(self) -> None:
         """Write the tracked group outages to the store every few seconds."""

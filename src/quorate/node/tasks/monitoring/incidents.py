@@ -2,7 +2,8 @@
 
 Every node tracks incidents with `core.incidents`, and the coordinator (the elected leader node) writes them to etcd. So
 if the coordinator fails, its successor can still record an incident. If its daemon restarts and misses one, another
-node writes it later. All nodes derive the same ID for an incident, so none is recorded twice.
+node writes it later. If all daemons restart, they continue with what they have saved. All nodes derive the same ID for
+an incident, so none is recorded twice.
 """
 
 from __future__ import annotations
@@ -10,8 +11,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Final
 
+from quorate.core.incidents.inherited import InheritedIncidents, UnstoredIncidents
 from quorate.core.incidents.planned_moves import MoveRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.model import keys
@@ -20,6 +23,7 @@ from quorate.model.monitoring.incident import incident_sort_key
 from quorate.model.records import Delete, Guard, KeyAbsent, KeyUnchanged, Put, Write, unchanged_guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
+from quorate.node.tasks.monitoring.saved_state import SavedState
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 
@@ -37,7 +41,10 @@ class IncidentTask:
         self._view = context.view
         self._store = context.store
         self._recorder = IncidentRecorder(context.node)
+        self._inherited = InheritedIncidents()
         self._moves = MoveRecorder()
+        unstored = partial(self._inherited.unstored, self._recorder)
+        self.saved = SavedState(context, context.file_paths.incidents, UnstoredIncidents, unstored, self._take_over)
         self._has_work, self._has_ended = asyncio.Event(), asyncio.Event()
 
     def on_change(self, changed: Collection[str] | None) -> None:
@@ -47,7 +54,7 @@ class IncidentTask:
         """
         known = set(self._recorder.ended)
         self._update(changed)
-        if self._recorder.ended.keys() - known:  # until it is stored, a restart of the daemon can lose it
+        if self._recorder.ended.keys() - known:
             self._has_ended.set()
         if self._is_busy():
             self._has_work.set()
@@ -71,22 +78,29 @@ class IncidentTask:
             else:
                 self._has_work.clear()
 
+    def _take_over(self, previous: UnstoredIncidents) -> None:
+        self._inherited.take_over(self._view, previous, self._now_s(), self._context.wall_time_s())
+        self._has_work.set()
+
     def _is_busy(self) -> bool:
         recorders = (self._recorder, self._moves)
-        return any(recorder.in_progress or recorder.ended for recorder in recorders)
+        return self._inherited.in_progress or any(recorder.in_progress or recorder.ended for recorder in recorders)
 
     def _update(self, changed: Collection[str] | None) -> None:
         with self._context.supervisor.catch_errors("incidents"):  # what has ended is still recorded
             self._recorder.update(self._view, changed, self._now_s(), self._context.wall_time_s())
+            self._inherited.update(self._view, self._now_s(), self._context.wall_time_s())
             self._moves.update(self._view, changed, self._now_s())
+        self.saved.has_changed.set()
 
     async def write(self) -> None:
         """Record finished incidents and moves. Other nodes write only what the coordinator has missed.
 
         May raise StoreError.
         """
-        leads, recorder = self._context.leads(), self._recorder
-        for incident in [*recorder.ended.values()] if leads else recorder.missed_incidents(self._view, self._now_s()):
+        leads, recorder, now_s = self._context.leads(), self._recorder, self._now_s()
+        ended = recorder.ended.values() if leads else recorder.missed_incidents(self._view, now_s)
+        for incident in (*ended, *self._inherited.missed_incidents(now_s)):
             made = replace(incident, recorded_by=self._context.node)
             guards: list[Guard] = [KeyAbsent(keys.INCIDENT + own) for own in incident.all_ids]
             if await self._write_record(keys.INCIDENT + incident.id, made, guards, self._surplus_incidents()):
