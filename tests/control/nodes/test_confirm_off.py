@@ -53,6 +53,9 @@ async def test_status_names_a_suspected_node_until_it_is_declared_down(world: No
     assert codes() == []
     await suspect(world)
     assert codes() == ["node_suspected"]
+    world.age_s = 30
+    assert codes() == [], "without the cluster database, no takeover is under way"
+    world.age_s = 0
     await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")))
     assert codes() == ["node_not_up"]
 

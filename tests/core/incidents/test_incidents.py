@@ -246,16 +246,23 @@ def test_incident_counts_as_missed_only_if_it_was_seen_from_its_start_and_is_not
     assert missed == ([] if obstacle else [seen.one()])
 
 
-def test_daemon_that_starts_while_a_node_is_suspected_counts_from_the_last_heartbeat() -> None:
+@pytest.mark.parametrize(
+    ("author", "suspected_s", "duration_ms"),
+    [(1, 10.0, 3700), (3, 10.0, 3700), (3, -3600.0, 1700)],
+    ids=["by this node", "by another node", "by a node whose clock may be wrong"],
+)
+def test_daemon_that_starts_while_a_node_is_suspected_counts_from_the_last_heartbeat(
+    author: int, suspected_s: float, duration_ms: int
+) -> None:
     seen = Watched()
-    suspicion = SuspicionRecord(id="m", author=1, epoch=1, silent_ms=500, at_s=WALL_S + 10.0)
+    suspicion = SuspicionRecord(id="m", author=author, epoch=1, silent_ms=500, at_s=WALL_S + suspected_s)
     seen.cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
     seen.book = IncidentRecorder(1)
     seen.see(12.0, None)
     seen.down(2, 13.0)
     seen.decided("g", 13.1)
     seen.said("g", 13.2)
-    assert seen.one().duration_ms == 3700
+    assert seen.one().duration_ms == duration_ms
 
 
 def test_node_that_saw_only_a_part_of_an_incident_does_not_store_it_later() -> None:

@@ -60,6 +60,16 @@ def test_downtime_counts_from_the_last_heartbeat_if_the_node_is_down_and_up_agai
     assert recorder.open == {"h": Interruption(since_s=10.0, cause="node_failure")}
 
 
+def test_daemon_that_starts_while_a_node_is_suspected_counts_from_the_last_heartbeat() -> None:
+    cluster, recorder = watched()[0], InterruptionRecorder(1)
+    suspicion = SuspicionRecord(id="s", author=3, epoch=1, silent_ms=500, at_s=10.0)
+    cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    recorder.update(cluster.view, None, 12.0)
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 13.0)
+    assert recorder.open == {"h": Interruption(since_s=9.5, cause="node_failure")}
+
+
 def after_power_loss() -> tuple[Cluster, InterruptionRecorder]:
     """Return a cluster whose node 1 has started at second 15, has formed the cluster at 20, and runs g again."""
     cluster, recorder = watched()

@@ -64,6 +64,15 @@ def test_new_incarnation_is_reached_only_over_the_networks_that_brought_it() -> 
     assert links.alive_networks(2, 0.51) == ("b",)
 
 
+def test_last_heartbeat_of_a_member_is_remembered_while_its_rebooted_machine_waits_to_join() -> None:
+    """An outage counts from that heartbeat. A new sentinel has no incarnation until its daemon runs."""
+    links = heard("ab", "ab")
+    for at, incarnation in enumerate(("", "2.b", "2.c"), 10):
+        links.record_heartbeat(beat(0, incarnation)._replace(up=False), "a", 2, at)
+    remembered = [(one.sender.incarnation, at) for one, at in links.latest_heartbeats()]
+    assert remembered == [("2.a", BEAT), ("2.b", 11), ("2.c", 12)]
+
+
 def test_first_heartbeat_of_a_restarted_sentinel_counts_immediately() -> None:
     """The sentinel counts its heartbeats from one again, and may have confirmed that all resources have ended."""
     links = heard("a", "a", "a")

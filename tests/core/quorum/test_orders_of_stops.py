@@ -234,4 +234,4 @@ def test_isolated_nodes_give_a_figure_by_which_the_administrator_can_choose_betw
         log = RaftLogPosition("a", last_entry)
         forcing = plan_force_quorum(node, log, (), nodes=(1, 2, 3), voters=frozenset({1, 2, 3}))
         assert forcing is not None
-        assert f"(Raft index {last_entry}; if an isolated node shows a higher" in force_quorum_remedy(forcing, specs)
+        assert f"(Raft index {last_entry}; of isolated nodes, choose only one" in force_quorum_remedy(forcing, specs)

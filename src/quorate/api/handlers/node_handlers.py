@@ -11,7 +11,7 @@ from quorate.control.cluster import rotate_keys as replacing_keys
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult, Transaction, with_audit
 from quorate.control.execution.context import Context, StrandedPair
-from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
+from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused, read_store
 from quorate.control.execution.lookup import find_node, find_or_refuse
 from quorate.control.groups.readiness import groups_to_drain
 from quorate.control.nodes import confirm_off as confirming
@@ -21,8 +21,10 @@ from quorate.control.nodes import pause_drain_stop
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes import replace as replacing
 from quorate.control.queries import paths as path_views
+from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import PowerOffAttestation
 from quorate.model.problems import Refused, error, quote_name, warning
@@ -102,6 +104,9 @@ async def confirm_powered_off(call: ApiCall[ConfirmPowerOffRequest]) -> ChangeRe
     """Confirm that an unreachable node is powered off. Other nodes take over its groups immediately."""
     if "change_id" not in call.query and (pair := call.context.stranded_pair()) is not None:
         return await _continue_alone(call, pair, call.body.name)
+    if "change_id" not in call.query and call.context.cache_age_s() >= CACHE_STALE_AFTER_S:
+        # An outdated cache does not show whether the node is alive. A request with an ID reads the store anyway.
+        await read_store(call.context, (keys.SCHEMA,))
     heard = _heard_nodes(call.context)
     return await call.run_change(
         lambda view, change_context: confirming.confirm_node_off(view, call.name, call.body, heard, change_context),

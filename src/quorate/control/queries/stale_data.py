@@ -115,7 +115,7 @@ def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> 
         )
     newest = "which has the newest data of the nodes that respond"
     if absent and forcing.last_entry:
-        newest += f" (Raft index {forcing.last_entry}; if an isolated node shows a higher one, use that node instead)"
+        newest += f" (Raft index {forcing.last_entry}; of isolated nodes, choose only one, with the highest index)"
     return (
         f"{condition} Run only on {named[forcing.node]}, {newest}: "
         f"systemctl stop quorate; quorate cluster start --force-quorum{without}; systemctl start quorate"

@@ -214,7 +214,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
         else:
-            found += _suspected_node_warnings(view, node, found)
+            found += _suspected_node_warnings(context, node, found)
     if store.further_losses == 0 and context.cache_age_s() < CACHE_STALE_AFTER_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
@@ -290,10 +290,11 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
     return found
 
 
-def _suspected_node_warnings(view: ClusterView, node: int, known: list[Problem]) -> list[Problem]:
-    """Warn if the member is suspected, unless a `known` problem of this node already says why its takeover waits."""
-    name = node_name(view, node)
-    if view.authority.members[node].record.suspicion is None or any(one.where == f"node.{name}" for one in known):
+def _suspected_node_warnings(context: ReadContext, node: int, known: list[Problem]) -> list[Problem]:
+    """Warn if the member is suspected, unless the store or a `known` problem of this node holds up its takeover."""
+    name, is_outdated = node_name(context.view, node), context.cache_age_s() >= CACHE_STALE_AFTER_S
+    is_suspected = context.view.authority.members[node].record.suspicion is not None
+    if is_outdated or not is_suspected or any(one.where == f"node.{name}" for one in known):
         return []
     return [warning("node_suspected", where=f"node.{name}", node=name)]
 

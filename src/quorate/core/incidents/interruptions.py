@@ -25,6 +25,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.cluster.lease_expiry import LeaseGapReport
+from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
@@ -133,7 +134,7 @@ class InterruptionRecorder:
     def _track_failure_times(self, view: ClusterView, wall_s: float) -> None:
         for node, known in view.authority.members.items():
             if (suspicion := known.record.suspicion) is not None:
-                suspected_s = wall_s - suspicion.age_s(self._node, wall_s)
+                suspected_s = wall_s - suspicion.age_s(self._node, wall_s, is_first_read=not self._incarnations)
                 self._silent_since_s.setdefault(node, suspected_s - suspicion.silent_ms / 1000)
             if not (written_s := known.record.stopped_at_s):
                 self._stopped_s.pop(node, None)
@@ -144,10 +145,10 @@ class InterruptionRecorder:
     def _track_cluster_restart(self, view: ClusterView, wall_s: float) -> None:
         """If a node has formed the cluster again after a reboot, count from the first start of any lost node."""
         previous = self._incarnations
-        self._incarnations = {node: known.record.incarnation for node, known in view.authority.up().items()}
+        self._incarnations = {node: member.record.incarnation for node, member in view.authority.up().items()}
         lost = [node for node, incarnation in previous.items() if self._incarnations.get(node) != incarnation]
-        coordinator = view.authority.coordinator.record if view.authority.coordinator is not None else None
-        if coordinator and coordinator.node in lost and coordinator.has_formed and not coordinator.machine_kept_running:
+        known, returned = view.authority.coordinator, self._incarnations.keys() & lost
+        if known is not None and known.record.node in returned and _has_formed_after_reboot(known.record):
             self.add_cluster_outage(view, Interruption(since_s=wall_s, cause="node_failure"), wall_s)
         if self._cluster_outage is not None and lost:
             outage, until_s = self._cluster_outage
@@ -419,6 +420,10 @@ def last_state_change_s(view: ClusterView, group: str) -> float:
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
     return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
+
+
+def _has_formed_after_reboot(coordinator: CoordinatorRecord) -> bool:
+    return coordinator.has_formed and not coordinator.machine_kept_running
 
 
 def _first_stop_s(view: ClusterView, group: str) -> float:

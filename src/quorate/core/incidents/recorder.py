@@ -113,10 +113,10 @@ class IncidentRecorder:
         was_tested = self._tested
         self._tested = {node for node in view.fence_histories if active_power_off_test(view, node, wall_s)}
         if self._begun_s is None:
-            self._begun_s = now_s
             self._members = {node: known.record for node, known in view.authority.members.items()}
             for node in view.authority.members:  # a node may be suspected already
                 self._check_member(view, node, now_s, wall_s, is_tested=False)
+            self._begun_s = now_s
             coordinator = view.authority.coordinator
             self._coordinator = coordinator.record.node if coordinator is not None else 0
             self._cache_assignments(view, view.groups.keys())
@@ -189,7 +189,8 @@ class IncidentRecorder:
         if record.state == "up" and suspicion is None:
             self._suspected.pop(node, None)
         elif suspicion is not None and node not in self._suspected:
-            at_s, silent_s = now_s - suspicion.age_s(self._node, wall_s), suspicion.silent_ms / 1000
+            at_s = now_s - suspicion.age_s(self._node, wall_s, is_first_read=self._begun_s is None)
+            silent_s = suspicion.silent_ms / 1000
             is_suspended = remaining_expulsions(view, wall_s) == 0
             seen = self._suspected[node] = ObservedSuspicion(
                 record.incarnation, at_s, silent_s, suspicion.author, is_suspended

@@ -68,8 +68,10 @@ class PeerMonitor:
         return was_silent or _SIGNIFICANT_FIELDS(old) != _SIGNIFICANT_FIELDS(heartbeat)
 
     def _prune_old_incarnations(self, sender: Peer) -> None:
+        """Keep a node's last two incarnations, and the last one that was up: an outage counts from its heartbeat."""
         incarnations = [peer for peer in self._latest_heartbeats if peer.node == sender.node]
-        for peer in incarnations[:-2]:
+        were_up = [peer for peer in incarnations if self._latest_heartbeats[peer].heartbeat.up]
+        for peer in set(incarnations[:-2]).difference(were_up[-1:]):
             del self._latest_heartbeats[peer]
 
     def watch(self, peers: tuple[Peer, ...], now: float) -> None:
@@ -109,7 +111,7 @@ class PeerMonitor:
         return max(self._watched.get(peer, 0.0), peer_heartbeat.at if peer_heartbeat else 0.0)
 
     def latest_heartbeats(self) -> tuple[tuple[Heartbeat, float], ...]:
-        """Return the latest heartbeat of each known peer, with its arrival time. A restarted peer can appear twice."""
+        """Return the latest heartbeat of each remembered incarnation of each node, with its arrival time."""
         return tuple(
             (peer_heartbeat.heartbeat, peer_heartbeat.at) for peer_heartbeat in self._latest_heartbeats.values()
         )

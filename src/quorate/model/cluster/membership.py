@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import Final, Literal
 
 from quorate.model.base import Value
 from quorate.model.cluster.versions import SoftwareInfo
@@ -63,6 +63,9 @@ class PowerOffAttestation(Value, frozen=True, kw_only=True):
         return self.kind == "confirmed" or self.on_request
 
 
+PLAUSIBLE_SUSPICION_AGE_S: Final = 15.0
+
+
 class SuspicionRecord(Value, frozen=True, kw_only=True):
     """The record that a node is suspected of failure because its heartbeats are missing."""
 
@@ -78,12 +81,14 @@ class SuspicionRecord(Value, frozen=True, kw_only=True):
     at_s: float = 0.0
     """The author's wall-clock time when it sent this record; 0.0 if unknown. Informational only."""
 
-    def age_s(self, observer: int, wall_s: float) -> float:
+    def age_s(self, observer: int, wall_s: float, *, is_first_read: bool) -> float:
         """Return how long ago the record was sent; 0.0 for any node but its author, whose clock may differ.
 
-        Without a majority, etcd can keep the write for hours before it commits it.
+        Without a majority, etcd can keep the write for hours before it commits it. A daemon that finds the record in
+        its first read has not seen it arrive, so it believes another node's clock if the age is plausible.
         """
-        return max(0.0, wall_s - self.at_s) if self.at_s and observer == self.author else 0.0
+        age_s = max(0.0, wall_s - self.at_s) if self.at_s else 0.0
+        return age_s if observer == self.author or (is_first_read and age_s <= PLAUSIBLE_SUSPICION_AGE_S) else 0.0
 
 
 class MemberRecord(Value, frozen=True, kw_only=True):
