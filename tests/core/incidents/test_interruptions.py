@@ -235,6 +235,29 @@ def test_node_failure_is_not_stored_while_a_second_node_can_still_report_a_netwo
     assert [list(one) for one in stored] == [[], ["h"]]
 
 
+def test_node_failure_that_begins_after_a_network_outage_is_stored_without_delay() -> None:
+    """While it waits, a change of the coordinator can lose it."""
+    cluster, recorder = watched()
+    back = LeaseGapReport(at_s=80.0, ago_ms=0, suspended_ms=8000, since_heard_ms=9000, silent_ms=8500)
+    cluster.put(key := keys.node_status_key(3, "lapses"), LeaseExpiryStatus(resumption=back))
+    recorder.update(cluster.view, [key], 80.0)
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 83.0)
+    assert recorder.undecided_groups(85.0) == set()
+
+
+def test_failover_before_the_first_record_of_a_group_counts_in_full() -> None:
+    cluster, recorder = watched()
+    cluster.member(2, up=False)
+    recorder.update(cluster.view, [keys.member_key(2)], 11.0)
+    cluster.carry_out("h")
+    cluster.status("h")
+    recorder.update(cluster.view, None, 13.0)
+    made = availability_updates(cluster.view, recorder, {}, 14.0, lambda _: ("1970-01", 1e6))["h"]
+    assert made is not None
+    assert made.months["1970-01"]["node_failure"].total_s == 2.0
+
+
 def test_wait_for_a_lost_link_is_downtime() -> None:
     cluster, recorder = watched()
     cluster.status(resources={"g-r": ResourceStatus(state="online", flags=ResourceFlags(waits_for_network=True))})

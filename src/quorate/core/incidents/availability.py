@@ -82,7 +82,11 @@ def availability_updates(
 ) -> dict[str, GroupAvailability | None]:
     """Return the availability statistics that must be written to the store, by group id. None means delete."""
     made: dict[str, GroupAvailability | None] = {group: None for group in known if group not in view.stored_groups}
-    made |= {group: GroupAvailability(first_s=wall_s) for group in view.stored_groups if group not in known}
+    first_s = {group: wall_s for group in view.stored_groups if group not in known}
+    for group, seen in (*recorder.open.items(), *((one.group, one.interruption) for one in recorder.ended)):
+        if group in first_s and seen.cause not in EXCLUDED_DOWNTIME_CAUSES:  # it has failed before its first record
+            first_s[group] = min(first_s[group], seen.since_s)
+    made |= {group: GroupAvailability(first_s=at_s) for group, at_s in first_s.items()}
 
     def current(group: str) -> GroupAvailability:
         return made.get(group) or known[group]

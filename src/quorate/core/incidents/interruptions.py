@@ -234,8 +234,9 @@ class InterruptionRecorder:
         if not (outages := self._recent_network_outages(wall_s)):
             return set()
         began_s = min(since_s for since_s, _ in outages.values())
+        ended_s = max(until_s for _, until_s in outages.values()) + OUTAGE_END_TOLERANCE_S
         known = (*self.open.items(), *((one.group, one.interruption) for one in self.ended if one.until_s >= began_s))
-        return {group for group, one in known if one.cause == "node_failure"}
+        return {group for group, one in known if one.cause == "node_failure" and one.since_s <= ended_s}
 
     def known(self) -> KnownInterruptions:
         """Return the current and recent interruptions, to be saved across a restart of the daemon."""
