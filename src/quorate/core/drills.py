@@ -12,7 +12,8 @@ from typing import Final
 from quorate.core.fencing.targets import fence_levels
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict
-from quorate.core.incidents.interruptions import EndedInterruption, interruption_cause
+from quorate.core.incidents.downtime_causes import interruption_cause
+from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.core.membership.quarantine import is_near_quarantine
 from quorate.core.membership.versions import reported_software
 from quorate.core.placement.state import node_obstacle

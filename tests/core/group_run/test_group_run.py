@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 
 from quorate.control.execution.group_state import state_of_group
 from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupController, TakeOffline, UpdateSpec
-from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import (

@@ -197,6 +197,23 @@ async def test_restarted_daemon_leaves_an_incident_to_a_node_that_has_seen_all_o
     assert [one.record.recorded_by for one in world.view.incidents.values()] == [3]
 
 
+@pytest.mark.parametrize(("later_s", "count"), [(0.2, 1), (20.0, 2)], ids=["the same failure", "the next failure"])
+async def test_inherited_incident_is_dropped_only_if_another_one_covers_its_node_and_time(
+    world: NodeInMemory, tmp_path: Path, later_s: float, count: int
+) -> None:
+    previous = Follower(world, leads=True, node=2, root=tmp_path)
+    await begin_failover(world, previous)
+    await come_online(world)
+    previous.task.on_change(None)
+    await previous.task.saved.save()
+    (own,) = previous.task._recorder.ended.values()
+    await world.put((keys.INCIDENT + "900", replace(own, id="900", other_ids=(), began_s=own.began_s + later_s)))
+    daemon = restart_daemon(world, tmp_path, 102.0)
+    daemon.now_s += INHERITED_WRITE_WAIT_S
+    await daemon.write()
+    assert len(world.view.incidents) == count
+
+
 async def test_incident_is_stored_as_soon_as_it_has_ended(world: NodeInMemory, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(incidents, "POLL_INTERVAL_S", 3600.0)
     coordinator = Follower(world, leads=True)

@@ -19,7 +19,7 @@ from quorate.control.queries.stale_data import CACHE_STALE_AFTER_S
 from quorate.core.eligibility.checks import node_check_report
 from quorate.core.explain.keep_running import may_still_run
 from quorate.core.explain.replicas import backup_problems, describe_replicas
-from quorate.core.incidents.interruptions import interruption_cause
+from quorate.core.incidents.downtime_causes import interruption_cause
 from quorate.core.membership.versions import functional_level
 from quorate.core.placement.readiness import node_readiness
 from quorate.core.quorum.quorum_health import quorum_summary

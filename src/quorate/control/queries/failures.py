@@ -19,7 +19,7 @@ from quorate.core.explain.manual_recovery import manual_recovery_steps
 from quorate.core.failover.initial_data import CREATING_DATA_MESSAGE
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.group_run.probation import is_on_probation
-from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace

@@ -8,7 +8,7 @@ from typing import Final
 from quorate.control.execution.lookup import find_group, find_or_refuse
 from quorate.control.execution.read_context import ReadContext, cache_freshness
 from quorate.control.local_time import format_time_suffix
-from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.readiness import could_own, current_result, node_readiness, status_on_node
 from quorate.core.readiness.drift import Difference, describe_difference, group_drift

@@ -9,12 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from quorate.core.incidents.interruptions import (
-    OUTAGE_END_TOLERANCE_S,
-    EndedInterruption,
-    InterruptionRecorder,
-    last_state_change_s,
-)
+from quorate.core.incidents.downtime_causes import last_state_change_s
+from quorate.core.incidents.interruptions import OUTAGE_END_TOLERANCE_S, EndedInterruption, InterruptionRecorder
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.monitoring.availability import (

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.incidents.interruptions import last_state_change_s
+from quorate.core.incidents.downtime_causes import last_state_change_s
 from quorate.core.incidents.open_incident import OpenIncident
-from quorate.core.incidents.recorder import COORDINATOR_WRITE_WAIT_S, IncidentRecorder, has_incident_since
+from quorate.core.incidents.recorder import COORDINATOR_WRITE_WAIT_S, SAME_CAUSE_WINDOW_S, IncidentRecorder
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.monitoring.incident import Incident
@@ -72,6 +72,12 @@ class InheritedIncidents:
 
 
 def _is_stored(view: ClusterView, incident: Incident) -> bool:
-    stored = {own for known in view.incidents.values() for own in known.record.all_ids}
-    is_covered = any(has_incident_since(view, node, incident.began_s) for node in incident.nodes)
-    return is_covered or not stored.isdisjoint(incident.all_ids)
+    """Return True if a stored incident has one of the ids, or is about one of the nodes at the same time."""
+
+    def is_same(stored: Incident) -> bool:
+        first, second = sorted((stored, incident), key=lambda one: one.began_s)
+        overlaps = second.began_s <= first.began_s + first.duration_ms / 1000 + SAME_CAUSE_WINDOW_S
+        has_same_node = not set(stored.nodes).isdisjoint(incident.nodes)
+        return (overlaps and has_same_node) or not set(stored.all_ids).isdisjoint(incident.all_ids)
+
+    return any(is_same(known.record) for known in view.incidents.values())

@@ -10,8 +10,14 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.clone_downtime import CloneDowntime
+from quorate.core.incidents.downtime_causes import (
+    first_stop_s,
+    interruption_cause,
+    last_failure_times,
+    last_state_change_s,
+    working_instances,
+)
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
     outage_period_s,
@@ -19,7 +25,7 @@ from quorate.core.incidents.lease_expiry import (
     seconds_since_lease_loss,
     serving_time_after_loss_s,
 )
-from quorate.core.incidents.service_probes import groups_with_failed_probes, unreachable_targets
+from quorate.core.incidents.service_probes import groups_with_failed_probes
 from quorate.core.network.discovery import timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -29,15 +35,9 @@ from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.workload import (
-    FAILED_STATES,
     Assignment,
-    GroupStatus,
-    ResourceSpec,
-    should_be_online,
-    should_group_be_online,
 )
 
-PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
 OWNER_REPORTED_CAUSES: Final = frozenset({"other", "planned_move", "resource_failure"})
 """The causes that a node can seem to have if it reports its killed groups before it is declared down."""
 REQUESTED_START_GRACE_S: Final = 60.0
@@ -301,7 +301,7 @@ class InterruptionRecorder:
         if cause == "node_failure":
             since_s = self._failure_time(view, owner, wall_s)
         elif cause == "planned_move" and stop_ordered_s is not None:
-            since_s = max(stop_ordered_s, min(_first_stop_s(view, group), wall_s))  # the owner's clock may differ
+            since_s = max(stop_ordered_s, min(first_stop_s(view, group), wall_s))  # the owner's clock may differ
         if known is not None:
             del self.open[group]
             self.ended.append(EndedInterruption(group, known, max(known.since_s, since_s)))
@@ -337,7 +337,7 @@ class InterruptionRecorder:
         self, view: ClusterView, group: str, cause: InterruptionCause | None, wall_s: float
     ) -> tuple[InterruptionCause | None, int]:
         """Return why a cloned group is down. If its last working instances were lost, also the node lost last."""
-        if working := _working_instances(view, group):
+        if working := working_instances(view, group):
             self._instance_owners[group] = [view.assignments[own].record for own in working]
         last = self._instance_owners.get(group, [])
         if cause not in {"other", "node_failure"} or not last or any(map(view.owner_is_up, last)):
@@ -364,106 +364,8 @@ class InterruptionRecorder:
         return min(last_s + serving_time_after_loss_s(view, node), wall_s)
 
 
-def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group is down now; None if its critical resources are online and ready, and clients reach them."""
-    if (cause := _cause_on_owner(view, group, wall_s)) is not None:
-        return cause
-    # A cause of its own would make the records of availability unreadable for nodes of 1.x.
-    return "other" if any(one.target.resource.critical for one in unreachable_targets(view, group, wall_s)) else None
-
-
-def _cause_on_owner(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
-    """Return why a group is down according to its owner. A cloned group is down only if all its instances are."""
-    if instances := view.instances.get(group):
-        causes = [_cause_on_owner(view, instance, wall_s) for instance in instances.values()]
-        is_wanted = should_group_be_online(view.intent(group))
-        return None if None in causes else "other" if is_wanted and causes[0] == "on_request" else causes[0]
-    intent, known = view.intent(group), view.assignments.get(group)
-    wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
-    if not wanted:
-        return "on_request"
-    if known is None:
-        return "other"
-    now = known.record
-    is_up = view.owner_is_up(now)
-    report = view.facts.get((now.owner, group))
-    status = report.record if report is not None and is_up and report.record.incarnation == now.incarnation else None
-    spares = {own for own, one in status.resources.items() if one.is_spare} if status is not None else set()
-    wanted = [spec for spec in wanted if spec.id not in spares]
-    counting = [spec for spec in wanted if spec.critical] or wanted
-    if status is not None and all(_works(status, spec) for spec in counting):
-        return None
-    if find_maintenance(view, group, now.owner, wall_s) is not None:
-        return "maintenance"
-    if not is_up:
-        return "planned_move" if view.node_intent(now.owner).stopping else "node_failure"
-    if status is not None and any(_has_failed(status, spec, may_restart=now.phase == "run") for spec in counting):
-        return "resource_failure"
-    return "planned_move" if now.cause in PLANNED_MOVE_CAUSES else "other"
-
-
-def is_out_of_service(view: ClusterView, group: str) -> bool:
-    """Return True if a group should be online but is down, even if the group is in maintenance."""
-    return _cause_on_owner(view, group, 0.0) not in {None, "on_request"}
-
-
-def _working_instances(view: ClusterView, group: str) -> list[str]:
-    return [own for own in view.instances.get(group, {}).values() if _cause_on_owner(view, own, 0.0) is None]
-
-
-def last_state_change_s(view: ClusterView, group: str) -> float:
-    """Return the wall-clock time of the latest state change among a group's resources; 0.0 if unknown.
-
-    For a cloned group, return that of the instance that has worked for the longest time.
-    """
-    if working := _working_instances(view, group):
-        return min(last_state_change_s(view, own) for own in working)
-    known = view.assignments.get(group)
-    report = view.facts.get((known.record.owner, group)) if known is not None else None
-    return max((one.changed_at_s for one in report.record.resources.values()), default=0.0) if report else 0.0
-
-
 def _has_formed_after_reboot(coordinator: CoordinatorRecord) -> bool:
     return coordinator.has_formed and not coordinator.machine_kept_running
-
-
-def _first_stop_s(view: ClusterView, group: str) -> float:
-    """Return when the first critical resource of a group left the state online, by its owner's clock; inf if unknown.
-
-    If the owner's daemon has restarted since, the result is when the resource came online.
-    """
-    report, members = view.facts.get((view.assignments[group].record.owner, group)), view.resources_of.get(group, {})
-    statuses = report.record.resources.items() if report is not None else ()
-    wanted = {own for own, spec in members.items() if spec.critical and should_be_online(spec, view.intent(group))}
-    stopped = (one for own, one in statuses if own in wanted and one.state != "online" and not one.is_spare)
-    return min((one.changed_at_s for one in stopped), default=math.inf)
-
-
-def last_failure_times(view: ClusterView, group: str) -> tuple[float, float]:
-    """Return when a critical resource of the group last failed, and when that resource last changed its state."""
-    known = view.assignments.get(group)
-    report = view.facts.get((known.record.owner, group)) if known is not None else None
-    statuses = report.record.resources if report is not None else {}
-    members = view.resources_of.get(group, {})
-    times = [
-        (one.failed_at_s, one.changed_at_s) for own, one in statuses.items() if own in members and members[own].critical
-    ]
-    return max(times, default=(0.0, 0.0))
-
-
-def _works(status: GroupStatus, spec: ResourceSpec) -> bool:
-    known = status.resources.get(spec.id)
-    return known is not None and known.working_state == "online" and not known.flags.waits_for_network
-
-
-def _has_failed(status: GroupStatus, spec: ResourceSpec, *, may_restart: bool) -> bool:
-    known = status.resources.get(spec.id)
-    return known is not None and (
-        known.state in FAILED_STATES
-        or known.state == "unable_to_stop"
-        or known.flags.waits_for_network
-        or (may_restart and not _works(status, spec) and known.restarts > 0)
-    )
 
 
 def _affected_groups(view: ClusterView, changed: list[str]) -> set[str]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from quorate.core.fencing.required_proof import fencing_shortfall
-from quorate.core.incidents.interruptions import last_failure_times
+from quorate.core.incidents.downtime_causes import last_failure_times
 from quorate.core.incidents.lease_expiry import has_exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView

@@ -17,7 +17,7 @@ from quorate.core.failover.failover_limits import failover_limit, failovers_sinc
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.fencing.targets import active_power_off_test
 from quorate.core.group_run.restart_policy import RETRY_BACKOFF_RESET_S
-from quorate.core.incidents.interruptions import is_out_of_service
+from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.core.incidents.lease_expiry import (
     RegainedLeaseTracker,
     outage_period_s,
@@ -122,7 +122,7 @@ class IncidentRecorder:
             self._cache_assignments(view, view.groups.keys())
             self._given_up = _already_failed_groups(view)
             for node, resumption in resumptions:
-                if not has_incident_since(view, node, outage_period_s(resumption, wall_s)[0]):
+                if not _has_incident_since(view, node, outage_period_s(resumption, wall_s)[0]):
                     self._add_resumption(view, node, resumption, now_s)
             return
         for node, resumption in resumptions:
@@ -156,7 +156,7 @@ class IncidentRecorder:
         """Return the ended incidents that the coordinator should have stored by now, and that this node may store."""
         ended_by_s = now_s - COORDINATOR_WRITE_WAIT_S
         overdue = (one for own, one in self.ended.items() if self._ended_at_s.get(own, now_s) <= ended_by_s)
-        return [one for one in overdue if not any(has_incident_since(view, node, one.began_s) for node in one.nodes)]
+        return [one for one in overdue if not any(_has_incident_since(view, node, one.began_s) for node in one.nodes)]
 
     def _cache_assignments(self, view: ClusterView, groups: Iterable[str]) -> None:
         for group in list(groups):
@@ -425,7 +425,7 @@ class IncidentRecorder:
             del self.ended[next(iter(self.ended))]
 
 
-def has_incident_since(view: ClusterView, node: int, wall_s: float) -> bool:
+def _has_incident_since(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if a stored incident of the node has ended after the wall-clock time `wall_s`."""
     incidents = (known.record for known in view.incidents.values())
     return any(node in one.nodes and one.began_s + one.duration_ms / 1000 > wall_s for one in incidents)
