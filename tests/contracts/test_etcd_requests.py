@@ -156,6 +156,17 @@ async def test_response_may_be_split_into_frames_as_the_server_likes() -> None:
         assert [(await etcd_client.status(url)).leader for _ in range(3)] == [1, 3, 5], "on one connection"
 
 
+async def test_frames_of_extensions_are_ignored() -> None:
+    """RFC 9113, section 5.5. The library hyperframe parses more of them than h2 handles."""
+    origin, priority_update, unknown = frame(0x0C, 0, 0), frame(0x10, 0, 0, b"\0\0\0\1u=1"), frame(0xEE, 0, 0)
+
+    def answer(stream: int) -> bytes:
+        return origin + priority_update + unknown + message(stream, encode(StatusResponse(leader=7))) + result(stream)
+
+    async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
+        assert (await etcd_client.status(url)).leader == 7
+
+
 async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() -> None:
     def answer(stream: int) -> bytes:
         seen = WatchResponse(ResponseHeader(revision=5), events=(Event(StoredKey(b"/k/1", b"", 5, 5)),))

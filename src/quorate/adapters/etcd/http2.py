@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import Mapping, Sequence
-from typing import Final, cast
+from typing import Any, Final, cast, override
 
 from h2.config import H2Configuration
 from h2.connection import H2Connection
@@ -48,6 +48,11 @@ _LAST_STREAM: Final = 1 << 30
 
 class _Http2(H2Connection):
     MAX_CLOSED_STREAMS = 64  # the default of 65,536 takes several MiB for each connection
+
+    @override
+    def _receive_frame(self, frame: Any) -> list[Event]:
+        """Ignore frames of extensions (RFC 9113, section 5.5). h2 raises KeyError for some, such as ORIGIN."""
+        return super()._receive_frame(frame) if type(frame) in self._frame_dispatch_table else []
 
 
 class Connection(asyncio.Protocol):
