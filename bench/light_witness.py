@@ -18,6 +18,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError, default_directory
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, PROBE_TARGET, Scenario, prepend_venv_to_path
+from recovery_times import recovery_ms
 from server_start import server_start_ms
 
 LAB = "bench-light"
@@ -63,7 +64,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
                 time.sleep(0.5)
             probes = outages.read_probes(scenario.record_path)
             both += len(outages.find_split_brain(probes))
-            found.append(max(0.0, outages.longest_outage_ms(probes) - start_ms))
+            found.append(max(0.0, recovery_ms(probes) - start_ms))
             scenario.lab.power_on(victim, program=CLI_ARGV)
             scenario.wait_until("either may go on alone", lambda: settled(scenario), 60.0)
     finally:

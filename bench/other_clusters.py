@@ -17,6 +17,8 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import PROBE_TARGET, Scenario
+from quorate.runtime.clock import boot_time_s
+from recovery_times import has_recovered, recovery_ms
 
 NODES: Final = ("node1", "node2", "node3")
 TIMEOUT_S: Final = 120.0
@@ -64,17 +66,17 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
     """Call `act` while the prober runs. Return the longest time without a response from the web server."""
 
     def answers_again() -> bool:
-        probes = outages.read_probes(scenario.record_path)
-        return probes[-1].ok and any(not one.ok or one.node != probes[0].node for one in probes)
+        return has_recovered(outages.read_probes(scenario.record_path), fault_ms)
 
     scenario.record_path.unlink(missing_ok=True)
     with run_prober(scenario.lab, PROBE_TARGET, scenario.record_path):
         time.sleep(0.3)
         pause_at_random(1.0)
         act()
+        fault_ms = 1000 * boot_time_s()
         scenario.wait_until("the web server answers again", answers_again, TIMEOUT_S)
         time.sleep(0.5)
-    return outages.longest_outage_ms(outages.read_probes(scenario.record_path))
+    return recovery_ms(outages.read_probes(scenario.record_path))
 
 
 def first_answer_ms(scenario: Scenario, silence_s: float) -> float:

@@ -25,6 +25,7 @@ from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, p
 from quorate.node.sentinel.processes import BACKOFF_RESET_AFTER_S
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
+from recovery_times import recovery_ms
 from server_start import server_start_ms
 
 LAB = "bench"
@@ -83,7 +84,7 @@ class Bench:
             time.sleep(settle_s)
         probes = outages.read_probes(path)
         self.both += len(outages.find_split_brain(probes))
-        return outages.longest_outage_ms(probes)
+        return recovery_ms(probes)
 
     def say(
         self, name: str, values: list[float], target_ms: float, *, is_takeover: bool = False, beyond_start: bool = True

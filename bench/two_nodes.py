@@ -31,6 +31,7 @@ from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
 from quorate.model.base import replace
+from recovery_times import recovery_ms
 from server_start import server_start_ms
 
 LAB = "bench-two"
@@ -66,7 +67,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
                 time.sleep(0.5)
             probes = outages.read_probes(scenario.record_path)
             both += len(outages.find_split_brain(probes))
-            found.append(max(0.0, outages.longest_outage_ms(probes) - start_ms))
+            found.append(max(0.0, recovery_ms(probes) - start_ms))
             scenario.lab.power_on(owner, program=CLI_ARGV)
             scenario.wait_until("all three vote", lambda: scenario.has_voters_up(3), 60.0)
             time.sleep(1.5)
