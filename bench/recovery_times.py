@@ -1,4 +1,4 @@
-"""Read the length of an outage from the records of the prober, but only after the outage has ended."""
+"""Measure recovery times from the prober's results. An outage that has not ended has no recovery time."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from quorate.lab.outages import Probe, find_outages
 
 
 def has_recovered(probes: Sequence[Probe], fault_ms: float) -> bool:
-    """Return True if the service was interrupted, and has responded to the last request, sent after `fault_ms`.
+    """Return True if the service was interrupted, and the last probe was sent after `fault_ms` and succeeded.
 
-    The prober records a timeout late, so the last record is still a response when the fault has just begun.
+    A probe is recorded only when it completes or times out. So just after a fault, the last result is still a success.
     """
     was_interrupted = any(not one.ok or one.node != probes[0].node for one in probes)
     return was_interrupted and probes[-1].ok and probes[-1].sent_ms > fault_ms
