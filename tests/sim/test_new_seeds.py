@@ -43,6 +43,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 BATCHES: Final = 10
 
 ONCE_FAILED: Final = [
+    ("few_voters", 112758795),
     ("cluster", 610307559),
     ("cluster", 787128676),
     ("fenced_pair", 644521278),

@@ -101,6 +101,7 @@ class SimSentinel:
         machine = self._machine
         self.loop, self._thaw_is_due = self._new_loop(next(self._sessions), ended), False
         machine.lease_until = machine.granted_until = 0.0
+        machine.paused_until["sentinel"] = 0.0  # SIGSTOP was sent to the previous process
         self._watchdog.disarm()  # a previous sentinel may have armed it, but no process of that time runs any more
         self._host.thaw()
         self._host.start()
@@ -336,7 +337,6 @@ class SimSentinel:
 
         def kill() -> None:
             if self.loop is loop and self._thaw_is_due:
-                machine.paused_until["sentinel"] = 0.0
                 self.die()
 
         if by < math.inf:
