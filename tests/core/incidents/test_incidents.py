@@ -316,6 +316,21 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
     )
 
 
+def test_summary_of_a_network_outage_names_a_node_that_failed_during_it() -> None:
+    seen = Watched()
+    for node in (1, 3):
+        back = LeaseGapReport(at_s=WALL_S + 18.0, ago_ms=0, suspended_ms=6600, since_heard_ms=8000, silent_ms=8000)
+        seen.cluster.put(key := keys.node_status_key(node, "lapses"), LeaseExpiryStatus(resumption=back))
+        seen.see(18.0, [key])
+    suspicion = SuspicionRecord(id="m", author=1, epoch=1, silent_ms=8100)
+    seen.cluster.put(keys.member_key(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion))
+    seen.see(18.1, [keys.member_key(2)])
+    seen.down(2, 20.0)
+    seen.decided("g", 20.1)
+    seen.said("g", 20.2)
+    assert seen.one().summary.startswith("all networks were down for 8.0 s, and node n2 was lost; group g is online")
+
+
 def test_timeline_has_the_killed_instances_of_a_node_whose_daemon_has_restarted() -> None:
     seen = Watched()
     cluster = seen.cluster

@@ -14,10 +14,11 @@ from in_memory.task_context import NOWHERE, REPORT, GivenContext
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.groups.group import start_group, stop_group
 from quorate.control.queries.availability import list_availability
+from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus, LeaseGapReport
-from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, SuspicionRecord
 from quorate.model.resources.workload import ResourceState, ResourceStatus
 from quorate.node.tasks.monitoring.availability import AvailabilityTask
 from quorate.output.availability import availability_page
@@ -257,6 +258,25 @@ async def test_node_that_was_away_does_not_continue_the_interruptions_that_it_kn
     await world.report_desired_states("web")
     await start_daemon(world, tmp_path, "1.b").write()
     assert await causes(world) == {}
+
+
+@pytest.mark.parametrize("is_forced", [True, False], ids=["quorum was forced", "the coordinator has changed"])
+async def test_interruptions_from_the_discarded_side_of_a_forced_quorum_are_not_stored(
+    world: NodeInMemory, tmp_path: Path, *, is_forced: bool
+) -> None:
+    """The daemon restarts when it hears of the forced quorum, while its node still has the old incarnation."""
+    previous = start_daemon(world, tmp_path, "1.a")
+    await previous.write()
+    for state in ("failed", "online"):
+        world.now_s += 7
+        await world.report_states("web", {"site": state})
+        previous.see()
+    await previous.task.saved.save()
+    epoch = world.view.authority.epoch
+    epoch = forced_epoch(epoch, world.now_s) if is_forced else epoch + 1
+    await world.put((keys.COORDINATOR, CoordinatorRecord(node=1, epoch=epoch)))
+    await start_daemon(world, tmp_path, "1.a").write()
+    assert await causes(world) == ({} if is_forced else {"resource_failure": (1, 7)})
 
 
 @pytest.mark.parametrize("has_ended", [True, False])

@@ -283,7 +283,9 @@ class OpenIncident:
             without_s = max(one.suspended_ms for one in self.resumed.values()) / 1000
             return f"{_nodes(view, nodes)} had no lease for {without_s:.1f} s"
         of = "" if len(nodes) > 1 and view.authority.up().keys() <= set(nodes) else f" of {_nodes(view, nodes)}"
-        return f"all networks{of} were down for {silent_ms / 1000:.1f} s"
+        lost = [node for node in self.lost if node not in self.resumed]
+        also = f", and {_nodes(view, lost)} {'was' if len(lost) == 1 else 'were'} lost" if lost else ""
+        return f"all networks{of} were down for {silent_ms / 1000:.1f} s{also}"
 
 
 def _nodes(view: ClusterView, nodes: list[int]) -> str:

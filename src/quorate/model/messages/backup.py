@@ -120,7 +120,7 @@ PROBLEMS: Final[Messages] = {
     "cluster_node_up": Message(
         "the restore must be confirmed, because it also changes the other nodes: {nodes}",
         cause="These nodes use the restored data immediately, and their users may not know about the restore.",
-        remedy="check with --dry-run what the restore changes",
+        remedy="make sure that you want each change that --dry-run lists",
         status=409,
     ),
     "node_replaced": Message(

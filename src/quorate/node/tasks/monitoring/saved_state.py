@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from quorate.core.authority.forced_epoch import timeline_of
 from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.node.config.identity import write_file_atomically
 from quorate.node.context import NodeContext
@@ -18,6 +19,7 @@ MIN_SAVE_INTERVAL_S: Final = 0.2
 
 class _Saved[T](Value, frozen=True, kw_only=True):
     incarnation: str
+    timeline: int
     state: T
 
 
@@ -47,16 +49,20 @@ class SavedState[T: Value]:
             await self.has_changed.wait()
 
     def restore(self) -> None:
-        """Read the saved state. Ignore that of an ended incarnation: other nodes have recorded its contents since."""
+        """Read the saved state, unless it is obsolete.
+
+        Other nodes have recorded what an ended incarnation knew. A forced quorum has discarded the previous timeline.
+        """
         self._written = b""
         with contextlib.suppress(OSError, CorruptData):  # the file is in memory, so this cannot block
             saved = decode(self._path.read_bytes(), _Saved[self._kind])  # type: ignore[name-defined]
-            if saved.incarnation == self._incarnation:
+            if (saved.incarnation, saved.timeline) == (self._incarnation, self._timeline):
                 self._take_over(saved.state)
 
     async def save(self) -> None:
         """Write the state to its file if it has changed. Ignore a write error."""
-        if (content := encode(_Saved(incarnation=self._incarnation, state=self._current()))) != self._written:
+        content = encode(_Saved(incarnation=self._incarnation, timeline=self._timeline, state=self._current()))
+        if content != self._written:
             with contextlib.suppress(OSError):
                 await in_thread(write_file_atomically, self._path, content)
             self._written = content
@@ -64,3 +70,7 @@ class SavedState[T: Value]:
     @property
     def _incarnation(self) -> str:
         return self._context.report.incarnation if self._context.report is not None else ""
+
+    @property
+    def _timeline(self) -> int:
+        return timeline_of(self._context.view.authority.epoch)
