@@ -82,6 +82,17 @@ def test_cluster_that_does_not_recover_in_time_is_judged_a_failure() -> None:
     assert judge(world).startswith("progress")
 
 
+@pytest.mark.parametrize(("ended_at", "late_s", "is_failure"), [(6.0, 1.0, False), (6.0, 3.0, True), (4.0, 1.0, True)])
+def test_recovery_may_be_late_only_by_a_longer_lease_that_ended_after_the_last_fault(
+    ended_at: float, late_s: float, *, is_failure: bool
+) -> None:
+    world = settled(replace(CALM, quiet_after_s=5.0))
+    world.longer_lease_ended = ended_at, 2.0
+    world.recovered_at = world.timeline.disturbed_until + CALM.recovery_timeout_s + late_s
+    world.timeline.now = world.recovered_at + 5.0
+    assert judge(world).startswith("progress") == is_failure
+
+
 @pytest.mark.parametrize(
     ("kind", "nodes", "duration_s", "expected"),
     [

@@ -43,6 +43,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
 BATCHES: Final = 10
 
 ONCE_FAILED: Final = [
+    ("quorum_storage", 112758827),
     ("few_voters", 112758795),
     ("cluster", 610307559),
     ("cluster", 787128676),
