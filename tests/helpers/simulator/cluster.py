@@ -44,7 +44,7 @@ class SimCluster:
         self.engine = MemoryEngine()
         self._records = ClusterView()
         self.longer_lease_ended = (0.0, 0.0)
-        """When a node with the longer lease of a single node was last declared down, and how much longer it was."""
+        """When the cluster last waited out the lease of a node that was alone, and the extra lease time in seconds."""
         self.checker = Checker()
         self.chaos = options.chaos
         """The probabilities of random failures, which are all 0 after the last fault."""
@@ -269,7 +269,8 @@ class SimCluster:
             return
         if after.state == "up" and after.incarnation == before.incarnation:
             return
-        if (longer_s := before.lease_ms / 1000 - self.options.slowest.lease_s) > 0:
+        longer_s = before.lease_ms / 1000 - self.options.slowest.lease_s
+        if longer_s > 0 and after.proof in {"", "lease_over"}:  # any other proof ends the wait
             self.longer_lease_ended = self.now, longer_s
         asks = bool(self.engine.read(keys=[keys.join_request_key(after.node)]).items)
         is_failure = after.state == "down" and after.proof not in {"released", "confirmed"}

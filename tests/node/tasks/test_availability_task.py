@@ -264,7 +264,7 @@ async def test_node_that_was_away_does_not_continue_the_interruptions_that_it_kn
 async def test_interruptions_from_the_discarded_side_of_a_forced_quorum_are_not_stored(
     world: NodeInMemory, tmp_path: Path, *, is_forced: bool
 ) -> None:
-    """The daemon restarts when it hears of the forced quorum, while its node still has the old incarnation."""
+    """The daemon restarts when it detects a forced quorum. The new daemon starts with the same incarnation."""
     previous = start_daemon(world, tmp_path, "1.a")
     await previous.write()
     for state in ("failed", "online"):
