@@ -1,7 +1,7 @@
 """A plugin of pytest that chooses tests by what they need, and skips those that this machine cannot run.
 
 A test declares its needs with the marks `root`, `etcd` and `needs`. Without them, it must pass for an ordinary user in
-a container that has only Python.
+a container that has only Python. In `tests/lab`, the mark `root` includes etcd, which every node of a lab runs.
 
     pytest                  the tests without needs that are not `slow`, on all CPUs
     pytest PATH...          all tests there, except the soak
@@ -68,10 +68,11 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def needs_of(item: pytest.Item) -> list[str]:
-    """Return what a test has declared, the abilities first."""
+    """Return what a test needs, the abilities first."""
     found = {str(name) for mark in item.iter_markers("needs") for name in mark.args}
     found |= {"root", "namespaces"} if item.get_closest_marker("root") else set()
-    found |= {"etcd"} if item.get_closest_marker("etcd") else set()
+    has_lab_machines = "root" in found and item.path.is_relative_to(ROOT / "tests/lab")
+    found |= {"etcd"} if has_lab_machines or item.get_closest_marker("etcd") else set()
     return sorted(found, key=lambda need: (need != "root", need not in ABILITIES, need))
 
 

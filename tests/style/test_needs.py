@@ -91,6 +91,14 @@ def test_unknown_need_is_refused_even_if_its_test_is_not_chosen(project: Path) -
     assert "no such need in requirements/system.txt:\n  test_all.py: pie" in run_pytest(project)
 
 
+@pytest.mark.parametrize(("directory", "needs_etcd"), [("lab", True), ("adapters", False)])
+def test_lab_test_with_the_mark_root_needs_etcd(project: Path, directory: str, *, needs_etcd: bool) -> None:
+    """The table of this project has no etcd, so the error lists the files that need it."""
+    (project / "tests" / directory).mkdir()
+    (project / "tests" / directory / "test_nodes.py").write_text(TESTS.replace("slow\n", "root\n"))
+    assert ("test_nodes.py: etcd" in run_pytest(project)) == needs_etcd
+
+
 @pytest.mark.parametrize(("answer", "installed"), [(b"y\n", ["has-tea"]), (b"n\n", []), (b"\x04", [])])
 def test_set_up_lists_the_missing_packages_and_asks(project: Path, answer: bytes, installed: list[str]) -> None:
     ours, theirs = os.openpty()
