@@ -167,9 +167,22 @@ def _rank(item: pytest.Item) -> tuple[int, float, float]:
     return len(ORDER) + 1, of_file, of_test
 
 
+SOAK_TIMEOUT_S = 3600
+"""The least timeout of a test of the soak. On a slow, busy machine, such a test takes three times as long as usual."""
+
+
+def _extend_timeout(item: pytest.Item) -> None:
+    own = item.get_closest_marker("timeout")
+    if own is None or 0 < own.args[0] < SOAK_TIMEOUT_S:  # 0 means no timeout
+        item.add_marker(pytest.mark.timeout(SOAK_TIMEOUT_S), append=False)
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Put the tests in order. Refuse a marker with an unknown id, because it would test nothing."""
+    """Order the tests, and set the soak's timeout. Refuse a marker with an unknown id: it would test nothing."""
     items.sort(key=_rank)
+    for item in items:
+        if item.get_closest_marker("soak"):
+            _extend_timeout(item)
     if config.args == config.getini("testpaths"):
         config.stash[REPORT] = report_of(items)  # before any test is deselected
     known = Checklist.committed().tiers

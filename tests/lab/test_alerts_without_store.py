@@ -21,7 +21,7 @@ from quorate.lab.plan import CLIENT_MACHINE_NAME, CLIENT_NETWORK
 from quorate.lab.scenario import CLI_ARGV
 from quorate.runtime.clock import boot_time_s
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
 TIMEOUT_S = 200.0
 NODES = ("node1", "node2", "node3")

@@ -26,7 +26,7 @@ from quorate.resources.loading.custom_types import load_type_class
 from quorate.resources.postgresql.config.manifest import MANIFEST
 from quorate.resources.redis.manifest import MANIFEST as REDIS
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.needs("postgresql")]
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.needs("postgresql")]
 
 KINDS: Final = 9
 CARELESS: Final = '''

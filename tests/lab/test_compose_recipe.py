@@ -22,7 +22,6 @@ pytestmark = [
     pytest.mark.soak,
     pytest.mark.root,
     pytest.mark.etcd,
-    pytest.mark.timeout(900),
     pytest.mark.needs("systemd", "podman", "compose", "curl"),
 ]
 

@@ -24,7 +24,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(600),
     pytest.mark.needs("systemd", "postgresql", "pgbackrest", "chromium"),
 ]
 

@@ -23,7 +23,6 @@ from quorate.lab.type_check.replicas import TEST_VIRTUAL_IP, ClientCommands, Fau
 pytestmark = [
     pytest.mark.root,
     pytest.mark.soak,
-    pytest.mark.timeout(900),
     pytest.mark.needs("postgresql", "pgbackrest"),
 ]
 

@@ -16,7 +16,6 @@ from quorate.lab.scenario import Scenario
 pytestmark = [
     pytest.mark.root,
     pytest.mark.soak,
-    pytest.mark.timeout(900),
     pytest.mark.needs("postgresql", "pgbackrest"),
 ]
 

@@ -40,7 +40,6 @@ pytestmark = [
     pytest.mark.soak,
     pytest.mark.root,
     pytest.mark.etcd,
-    pytest.mark.timeout(1800),
     pytest.mark.needs("systemd", "ssh", "nginx", "haproxy", "postgresql", "pgbackrest", "prometheus", "curl"),
 ]
 

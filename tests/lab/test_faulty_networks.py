@@ -299,7 +299,6 @@ def test_majority_that_lacks_changes_continues_and_a_snapshot_of_the_changes_is_
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("remembers", [True, False], ids=["node-3-remembers", "node-3-has-saved-nothing"])
 def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk(
     cluster: Cluster, remembers: bool

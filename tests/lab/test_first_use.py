@@ -16,7 +16,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(400),
     pytest.mark.needs("systemd", "ssh", "nginx", "postgresql", "ocf", "procps", "curl"),
 ]
 

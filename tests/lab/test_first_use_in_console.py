@@ -18,7 +18,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(400),
     pytest.mark.needs("systemd", "nginx", "postgresql", "chromium"),
 ]
 

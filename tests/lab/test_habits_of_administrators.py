@@ -20,7 +20,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(300),
     pytest.mark.needs(
         "systemd",
         "procps",

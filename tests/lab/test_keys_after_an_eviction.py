@@ -16,7 +16,7 @@ from real_nodes.under_watch import until
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
 
-pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
 TIMEOUT_S = 90.0
 

@@ -15,7 +15,7 @@ from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.lab.scenario import Scenario
 from quorate.runtime.clock import boot_time_s
 
-pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(240)]
+pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
 REPLACE_KEYS = ("cluster", "replace-keys", "--wait")
 

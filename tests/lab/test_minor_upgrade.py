@@ -21,7 +21,7 @@ from quorate.resources.postgresql.reconfiguration import UPGRADE_RESTART_REASON
 
 pytestmark = [
     *(pytest.mark.soak, pytest.mark.root, pytest.mark.etcd),
-    *(pytest.mark.timeout(900), pytest.mark.needs("systemd", "postgresql")),
+    pytest.mark.needs("systemd", "postgresql"),
 ]
 NODES = (1, 2, 3)
 SERVER = f"postgresql-{VERSION}"

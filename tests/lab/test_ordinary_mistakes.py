@@ -23,7 +23,6 @@ pytestmark = [
     pytest.mark.soak,
     pytest.mark.root,
     pytest.mark.etcd,
-    pytest.mark.timeout(600),
     pytest.mark.needs("systemd", "nginx", "haproxy", "apache", "postgresql", "redis", "ocf", "curl"),
 ]
 

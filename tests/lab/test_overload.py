@@ -28,7 +28,6 @@ def test_busy_programs_stop_no_node_and_no_group(three_machines: Cluster) -> Non
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(600)
 @pytest.mark.parametrize("profile", ["default", "fast"])
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_overload_stops_no_group_and_a_group_recovers_from_a_power_loss(nodes: int, profile: str) -> None:

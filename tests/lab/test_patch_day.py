@@ -17,7 +17,6 @@ pytestmark = [
     pytest.mark.soak,
     pytest.mark.root,
     pytest.mark.etcd,
-    pytest.mark.timeout(900),
     pytest.mark.needs("systemd", "nginx", "postgresql"),
 ]
 

@@ -189,7 +189,6 @@ def elections_ms(cluster: Cluster) -> set[int]:
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(300)
 def test_profile_changes_and_the_etcd_members_follow_while_clients_are_served(cluster: Cluster) -> None:
     with with_setting(cluster, "profile", "wide", cluster.lab.plan.profile):
         began_s = boot_time_s()
@@ -200,7 +199,6 @@ def test_profile_changes_and_the_etcd_members_follow_while_clients_are_served(cl
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(300)
 def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_lease(cluster: Cluster) -> None:
     def used() -> set[str]:
         routes = (cluster.execute(node, "ip", "route", "show", "root", "100.64.0.0/10") for node in NODES)

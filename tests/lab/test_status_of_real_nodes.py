@@ -29,7 +29,7 @@ from quorate.model.cluster.versions import PROTOCOL_RELEASE, VERSION
 from quorate.schema import api
 from quorate.schema.groups import NewGroup
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
 TIMEOUT_S = 90.0
 SLEEPER = "/bin/sleep 86394.5"

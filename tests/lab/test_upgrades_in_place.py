@@ -26,9 +26,7 @@ def upgrade(cluster: Cluster, count: int) -> None:
         assert shown(cluster.lab, "status", on=cluster.lab.machine(nodes[number % 3]).number), "its API does not listen"
 
 
-@pytest.mark.parametrize(
-    ("count", "busy"), [(2, 0), pytest.param(18, 8, marks=[pytest.mark.soak, pytest.mark.timeout(600)])]
-)
+@pytest.mark.parametrize(("count", "busy"), [(2, 0), pytest.param(18, 8, marks=pytest.mark.soak)])
 def test_no_lease_expires_and_no_response_is_missing_during_upgrades(
     three_machines: Cluster, count: int, busy: int
 ) -> None:

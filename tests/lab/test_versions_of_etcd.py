@@ -17,7 +17,7 @@ from quorate.lab.scenario import group_processes
 from quorate.model.quorum.etcd_versions import parse_etcd_version
 from quorate.node.etcd.release_check import read_binary_version
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(500)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 TIMEOUT_S = 60.0
 PROGRAM = "/var/lib/quorate/bin/etcd"
 

@@ -18,7 +18,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(900),
     pytest.mark.needs("systemd", "ansible", "ssh", "procps"),
 ]
 

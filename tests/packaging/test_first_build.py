@@ -17,7 +17,7 @@ from in_soak import SEED_VARIABLE
 from promises import FINDINGS
 from real_nodes.built_packages import ROOT, output_of
 
-pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(1500), pytest.mark.needs("git", "mmdebstrap")]
+pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.needs("git", "mmdebstrap")]
 
 LOCK = f"packaging/locks/{platform.machine()}.json"
 

@@ -15,7 +15,6 @@ from quorate.model.cluster.versions import VERSION
 pytestmark = [
     pytest.mark.root,
     pytest.mark.soak,
-    pytest.mark.timeout(1500),
     pytest.mark.needs("release", "package-lint", "git"),
 ]
 

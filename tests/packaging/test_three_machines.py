@@ -25,7 +25,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(1500),
     pytest.mark.needs("systemd", "mmdebstrap", "ssh", "nginx", "curl", "procps"),
 ]
 

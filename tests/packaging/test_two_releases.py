@@ -30,7 +30,6 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.timeout(900),
     pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
 ]
 

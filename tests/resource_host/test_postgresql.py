@@ -523,7 +523,6 @@ async def test_no_acknowledged_row_is_lost_when_the_disk_of_the_primary_is_full(
 
 @pytest.mark.root
 @pytest.mark.soak
-@pytest.mark.timeout(3600)
 async def test_no_acknowledged_row_is_lost_in_two_hundred_random_failures(replicas: Replicas) -> None:
     choose = random.Random(3)
     primary, generation = 1, 1

@@ -31,7 +31,6 @@ from quorate.sdk.memory import MemoryContext
 pytestmark = [
     pytest.mark.root,
     pytest.mark.soak,
-    pytest.mark.timeout(900),
     pytest.mark.needs("postgresql", "pgbackrest"),
 ]
 

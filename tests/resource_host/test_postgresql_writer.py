@@ -30,7 +30,6 @@ from quorate.sdk.resource_type import ResourceFailed
 pytestmark = [
     pytest.mark.root,
     pytest.mark.soak,
-    pytest.mark.timeout(400),
     pytest.mark.needs("postgresql", "pgbackrest"),
 ]
 

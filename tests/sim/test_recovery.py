@@ -44,7 +44,6 @@ def test_groups_serve_again_with_each_seed_that_once_failed(seed: int) -> None:
 
 @pytest.mark.soak
 @pytest.mark.no_cover
-@pytest.mark.timeout(600)
 @pytest.mark.parametrize("batch", range(BATCHES))
 def test_groups_serve_again_with_new_seeds(batch: int) -> None:
     for seed in range(SEED + batch, SEED + NEW_SEEDS, BATCHES):

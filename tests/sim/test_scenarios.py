@@ -18,7 +18,6 @@ def test_every_guarantee_holds_in_each_scenario(simulated: Scenario) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(600)
 def test_every_guarantee_holds_when_clocks_drift_as_much_as_in_a_day() -> None:
     """At the largest rate that the rules allow, clocks drift more in 8 minutes than in a day at 50 ppm."""
     (simulated,) = (scenario for scenario in SCENARIOS if scenario.script is heartbeat_scripts.drifting)

@@ -26,7 +26,7 @@ from quorate.lab.cluster import Lab
 from quorate.lab.plan import CLIENT_MACHINE_NAME, CONTROL_NETWORK, SWITCH_MACHINE_NAME, LabError, VirtualMachineSettings
 from quorate.runtime.clock import boot_time_s
 
-ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.needs("etcd", "qemu"), pytest.mark.soak, pytest.mark.timeout(1800)]
+ON_VIRTUAL_MACHINES = [pytest.mark.root, pytest.mark.needs("etcd", "qemu"), pytest.mark.soak]
 """The `pytestmark` of a test file."""
 TIMEOUT_S = 90.0
 LOGS = Path(__file__).parents[3] / "build/virtual-logs"

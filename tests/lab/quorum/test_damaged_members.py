@@ -28,7 +28,7 @@ from quorate.node.etcd.member import archived_etcd_data_dirs
 from quorate.node.etcd.rollback_guard import MemberBlockReason, load_log_positions, member_block_marker_path
 from quorate.node.keys.local_certificate import renew_certificate
 
-pytestmark = [pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.etcd, pytest.mark.soak]
 
 
 def data_of(lab: Lab, node: int) -> Path:

@@ -9,7 +9,6 @@ from real_nodes.fenced_clusters import fenced_cluster, run_random_faults
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.needs("fence-agents", "postgresql"), pytest.mark.soak]
 
 
-@pytest.mark.timeout(1800)
 def test_pair_loses_no_commit_and_needs_no_operator_after_one_fault_at_a_time() -> None:
     with fenced_cluster("pair-faults", 2) as pair:
         pair.begin_pair()

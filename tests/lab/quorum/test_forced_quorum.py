@@ -35,7 +35,6 @@ def is_said_to_be_forced(scenario: Scenario) -> bool:
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(180)
 def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage() -> None:
     """A temporary member starts empty, and must be told of all members, also of the quorum resource."""
     with namespaced("d-forced2", 2, quorum="directory") as two:
@@ -54,7 +53,6 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         assert two.cli_json("quorum", "show")["model"] == "node_majority"
 
 
-@pytest.mark.timeout(180)
 @pytest.mark.conformance("QU-24")
 @pytest.mark.soak
 def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> None:
@@ -84,7 +82,6 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(240)
 def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet_the_forced_one() -> None:
     with namespaced("d-forced4", 3) as three:
         lab, cluster = three.lab, Cluster(three)
@@ -148,7 +145,6 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(120)
 @pytest.mark.conformance("QU-25")
 def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Scenario) -> None:
     lab = three.lab

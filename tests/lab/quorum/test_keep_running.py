@@ -16,7 +16,6 @@ pytestmark = [
     pytest.mark.etcd,
     pytest.mark.needs("fence-agents"),
     pytest.mark.soak,
-    pytest.mark.timeout(600),
 ]
 
 

@@ -21,7 +21,7 @@ from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.backup_archive import read_archive
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(330)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
 
 def change_and_shut_down(lab: Lab, *order: int) -> None:

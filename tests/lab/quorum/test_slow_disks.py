@@ -16,7 +16,6 @@ pytestmark = [
     pytest.mark.etcd,
     pytest.mark.soak,
     pytest.mark.needs("systemd", "blkio"),
-    pytest.mark.timeout(600),
 ]
 
 TIMEOUT_S = 150.0

@@ -18,7 +18,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
 
-pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak]
 
 TIMEOUT_S = 60.0
 WRITES = 100

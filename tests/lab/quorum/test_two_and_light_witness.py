@@ -161,7 +161,6 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
     two.cli(1, "group", "delete", "newest")
 
 
-@pytest.mark.timeout(240)
 def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(two: Scenario) -> None:
     for node in (1, 2):
         two.lab.set_storage(node, available=False)

@@ -9,7 +9,7 @@ import pytest
 from pages.promised_names import current, promised
 from real_nodes.built_packages import ROOT, output_of
 
-pytestmark = [pytest.mark.soak, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.soak]
 
 
 @pytest.mark.parametrize(
