@@ -8,7 +8,7 @@ import re
 from pathlib import Path
 
 import pytest
-from real_nodes.built_packages import ROOT, build_package, execute
+from real_nodes.built_packages import ROOT, TIMEOUT_S, build_package, execute
 from real_nodes.made_labs import with_systemd
 from real_nodes.ssh_servers import allow_logins
 
@@ -37,7 +37,8 @@ def play(lab: Lab, package: Path, hosts: str, options: str = "", status: int = 0
     environment = f"ANSIBLE_ROLES_PATH={ROOT}/packaging/ansible/roles ANSIBLE_PIPELINING=1 LC_ALL=C.UTF-8"
     login = "-e ansible_become=false -e ansible_python_interpreter=/usr/bin/python3"
     words = f"-i {hosts}, {login} -e '{json.dumps(variables)}' {options}"
-    output = execute(lab, 1, f"cd /root; {environment} ansible-playbook {words} site.yml </dev/null", status)
+    command = f"cd /root; {environment} ansible-playbook {words} site.yml </dev/null"
+    output = execute(lab, 1, command, status, timeout_s=4 * TIMEOUT_S)  # three installations, and then the upgrade
     print(output)
     return sum(map(int, re.findall(r"changed=(\d+)", output))), output
 

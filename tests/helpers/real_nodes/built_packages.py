@@ -36,10 +36,10 @@ def output_of(*words: str | Path, timeout_s: float = 900.0) -> str:
     return done.stdout.strip()
 
 
-def execute(lab: Lab, number: int, command: str, status: int = 0) -> str:
+def execute(lab: Lab, number: int, command: str, status: int = 0, *, timeout_s: float = TIMEOUT_S) -> str:
     """Run a shell command on a machine, and return everything that it prints. Fail if it ends with another status."""
     words = ("bash", "-c", f"exec 2>&1; {command}")
-    done = backends.run(lab.backend, lab.machine(number), words, timeout_s=TIMEOUT_S, capture=True)
+    done = backends.run(lab.backend, lab.machine(number), words, timeout_s=timeout_s, capture=True)
     assert done.returncode == status, f"{command}: exit status {done.returncode}: {done.stdout}{done.stderr}"
     return done.stdout
 
