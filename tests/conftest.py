@@ -168,7 +168,7 @@ def _rank(item: pytest.Item) -> tuple[int, float, float]:
 
 
 SOAK_TIMEOUT_S = 3600
-"""The least timeout of a test of the soak. On a slow, busy machine, such a test takes three times as long as usual."""
+"""The minimum timeout of a soak test. On a slow, busy machine, a test can take three times as long as usual."""
 
 
 def _extend_timeout(item: pytest.Item) -> None:
