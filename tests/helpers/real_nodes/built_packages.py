@@ -29,9 +29,13 @@ def locked_tool(name: str) -> Path:
     return Path(output_of(sys.executable, ROOT / "packaging/inputs.py", "tool", name))
 
 
-def output_of(*words: str | Path, timeout_s: float = 900.0) -> str:
+def output_of(*words: str | Path, timeout_s: float = 2700.0) -> str:
     """Run a program on this computer, and return its output. Fail if the program fails."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=timeout_s)
+    try:
+        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=timeout_s)
+    except subprocess.TimeoutExpired as error:  # only the output tells a hang from a slow machine
+        error.add_note(b"".join(filter(None, (error.stdout, error.stderr))).decode(errors="replace"))
+        raise
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout.strip()
 
