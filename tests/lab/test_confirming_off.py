@@ -8,15 +8,18 @@ from collections.abc import Iterator
 
 import pytest
 from real_nodes.made_labs import on_loopback
-from real_nodes.under_watch import until
+from real_nodes.under_watch import read_lease, until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import CLI_ARGV
+from quorate.runtime.clock import boot_time_s
 
 pytestmark = pytest.mark.etcd
 
 TIMEOUT_S = 60.0
+LEASE_S = 120
+"""Longer than the test. After its lease, a lost node is down anyway, and `confirm-off` has nothing to do."""
 
 
 @pytest.fixture(scope="module")
@@ -45,6 +48,8 @@ def test_confirm_off_is_refused_for_a_live_node_and_declares_a_lost_node_down(la
     assert refused.returncode == 2, refused.stderr
     assert {p["code"] for p in json.loads(refused.stdout)["problems"]} == {"node_not_suspected", "node_is_heard"}
 
+    assert quorate(lab, "cluster", "set", f"lease_ms={1000 * LEASE_S}").returncode == 0
+    until("the lease is long", lambda: read_lease(lab, "node3").lease_until_s > boot_time_s() + LEASE_S / 2, TIMEOUT_S)
     lab.power_off(3)
     until("node3 is suspected", lambda: bool(shown(lab, "node3").get("suspected")), TIMEOUT_S)
     wrong = quorate(lab, "node", "confirm-off", "node3", reads="node2\n")

@@ -17,6 +17,7 @@ from real_nodes.process_watch import ProcessWatch, can_run
 
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, failover_phases, outages
+from quorate.lab.cluster import Lab
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, group_processes
@@ -34,6 +35,15 @@ INTERRUPTION_MS = 250.0
 """The shortest gap in the record that counts as an interruption, even without a failed probe. It is a third of the
 shortest takeover, and longer than a prober waits for a CPU while another lab runs. `bench/` measures gaps
 exactly."""
+
+
+def read_lease(lab: Lab, node: str) -> Lease:
+    """Return the lease that the sentinel of a node has last published for its resource hosts."""
+    backend, machine = lab.backend, lab.machine(node)
+    root = backend.environment(machine).get(ROOT_ENV_VAR)
+    root = root or f"/proc/{backend.execution_target(machine).first_process}/root"
+    with contextlib.closing(LeaseReader(FilePaths(Path(root)).lease_page)) as page:
+        return page.read()
 
 
 def until(what: str, holds: Callable[[], bool], timeout_s: float = TIMEOUT_S) -> None:
@@ -119,11 +129,7 @@ class Cluster:
 
     def lease(self, node: str) -> Lease:
         """Return the lease that the sentinel of a node has last told its resource hosts."""
-        backend, machine = self.lab.backend, self.lab.machine(node)
-        root = backend.environment(machine).get(ROOT_ENV_VAR)
-        root = root or f"/proc/{backend.execution_target(machine).first_process}/root"
-        with contextlib.closing(LeaseReader(FilePaths(Path(root)).lease_page)) as page:
-            return page.read()
+        return read_lease(self.lab, node)
 
     def until_leases_outlast_a_takeover(self, *nodes: str) -> None:
         """Wait until these nodes have renewed their leases after the takeover bound. Fail if one has lost its lease.
