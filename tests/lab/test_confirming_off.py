@@ -19,7 +19,7 @@ pytestmark = pytest.mark.etcd
 
 TIMEOUT_S = 60.0
 LEASE_S = 120
-"""Longer than the test. After its lease, a lost node is down anyway, and `confirm-off` has nothing to do."""
+"""Longer than the test takes. Once its lease has expired, a lost node is declared down without `confirm-off`."""
 
 
 @pytest.fixture(scope="module")

@@ -128,7 +128,7 @@ class Cluster:
         assert {probe.result for probe in probes} == {"ok"}
 
     def lease(self, node: str) -> Lease:
-        """Return the lease that the sentinel of a node has last told its resource hosts."""
+        """Return the lease that the sentinel of a node has last published for its resource hosts."""
         return read_lease(self.lab, node)
 
     def until_leases_outlast_a_takeover(self, *nodes: str) -> None:
