@@ -157,6 +157,28 @@ def test_address_of_another_group_or_of_an_instance_gets_only_a_warning(line: Co
     line.run("resource", "set", "second", "prefix_length=25")
 
 
+@pytest.mark.parametrize(
+    "command",
+    [
+        "add second --address fd00:0::9/64",
+        "group start spare",
+        "resource start spare/address",
+        "resource set shop/address address=fd00::9",
+        "resource create more --group shop --type ip_address --set address=fd00::9 --set prefix_length=64",
+    ],
+)
+def test_second_group_cannot_start_with_an_address_that_is_in_use(line: CommandLine, command: str) -> None:
+    """It would keep trying, and take the address during a failover of the first group."""
+    for group, address in (("web", "fd00::9"), ("spare", "fd00::9"), ("shop", "fd00::8")):
+        line.run("add", group, "--address", f"{address}/64", "--no-start")
+    line.run("group", "start", "web")
+    line.run("group", "start", "shop")
+    said = line.run(*command.split(), status=2)
+    assert ("[value_taken" in said, "web/address" in said) == (True, True), said
+    line.run("group", "stop", "web")
+    line.run(*command.split(), "--dry-run")
+
+
 def test_history_of_a_group_has_the_changes_of_its_resources(line: CommandLine) -> None:
     for group in ("web", "shop"):
         line.run("add", group, "--program", "/bin/sleep 9", "user=nobody", "--no-start")

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from functools import partial
 
 import pytest
-from in_soak import variant
+from in_soak import first, variant
 from promises import check_one_owner
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.process_watch import can_run
@@ -303,6 +303,23 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_network_outage(
         until("the unit runs", lambda: where(lab, "pgrep -xf 'sleep 86427'") == [2], TIMEOUT_S)
 
 
+CRASHED = {
+    "unit": "--type systemd:nginx",
+    "agent": "--type ocf:heartbeat:nginx --set configfile=/etc/nginx/nginx.conf",
+    "script": "--type generic_script --set script=/usr/local/bin/with-su --set user=root",
+}
+
+
+@pytest.mark.parametrize("kind", first(1, list(CRASHED)))
+def test_crash_drill_kills_the_program_and_the_resource_runs_again(lab: Lab, kind: str) -> None:
+    install(lab, {"/usr/local/bin/with-su": SU_SCRIPT})
+    find = "pgrep -xf 'nginx: master.*|sleep 86431'"
+    with group(lab, f"server {CRASHED[kind]}"):
+        before = shell(lab, 3, find)
+        cluster(lab, "drill crash server --wait")
+        assert shell(lab, 3, find) not in {"", before}
+
+
 @pytest.mark.soak
 def test_unit_with_a_systemd_watchdog_is_killed_in_a_network_outage_and_starts_again(lab: Lab) -> None:
     install(lab, {"watched.service": "[Service]\nExecStart=sleep 86428\nWatchdogSec=600\n"})
@@ -319,11 +336,11 @@ def test_unit_runs_on_while_systemd_replaces_itself_and_fails_if_its_clean_up_ha
     stop = "pkill -9 -xf 'sleep 86424' -P $MAINPID"
     install(lab, {"tough.service": f"[Service]\nExecStart={program}\nExecStop=-{stop}\nTimeoutStopSec=infinity\n"})
     with group(lab, "tough --type systemd:tough --is-alive-poll-interval-ms 20"):
-        first = shell(lab, 3, "pgrep -xf 'sleep 86423'")
+        before = shell(lab, 3, "pgrep -xf 'sleep 86423'")
         shell(lab, 3, "for n in $(seq 15); do systemctl daemon-reexec; done")
-        assert shell(lab, 3, "pgrep -xf 'sleep 86423'") == first
-        shell(lab, 3, f"kill -9 {first}")
-        until("the unit runs again", lambda: shell(lab, 3, "pgrep -xf 'sleep 86423'") not in {"", first}, TIMEOUT_S)
+        assert shell(lab, 3, "pgrep -xf 'sleep 86423'") == before
+        shell(lab, 3, f"kill -9 {before}")
+        until("the unit runs again", lambda: shell(lab, 3, "pgrep -xf 'sleep 86423'") not in {"", before}, TIMEOUT_S)
         assert shell(lab, 3, "pgrep -cxf 'sleep 86424'") == "1"
 
 

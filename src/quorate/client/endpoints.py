@@ -116,14 +116,24 @@ def _is_socket(text: str) -> bool:
     return text.startswith(("unix:", "/"))
 
 
+def _https_url(text: str) -> str | None:
+    """Return an address as `https://HOST:PORT`, or None if it is invalid or has another scheme."""
+    try:
+        parts = urlsplit(text if "://" in text else f"https://{text}")
+        port = parts.port or DEFAULT_PORT
+    except ValueError:
+        return None
+    if parts.scheme != "https" or not parts.hostname:
+        return None
+    host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
+    return f"https://{host}:{port}"
+
+
 def _parse_endpoint(text: str) -> Endpoint:
     if _is_socket(text):
         return Endpoint("http://local", socket=Path(text.removeprefix("unix:").removeprefix("//")))
-    parts = urlsplit(text if "://" in text else f"https://{text}")
-    if parts.scheme != "https" or not parts.hostname:
+    if (url := _https_url(text)) is None:
         raise Refused([error("endpoint_form", where="endpoint", endpoint=quote_name(text))])
-    host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
-    url = f"https://{host}:{parts.port or DEFAULT_PORT}"
     contexts = load_contexts()
     fitting = [name for name, context in contexts.items() if url in context.endpoints] or list(contexts)
     chosen = os.environ.get(CONTEXT_ENV_VAR) or (fitting[0] if fitting else "")

@@ -11,12 +11,13 @@ from collections.abc import Iterable
 from quorate.control.execution.group_state import display_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import command_to_set_secret, describe_secret
+from quorate.control.rules.exclusive_values import exclusive_properties, taken_value_problems
 from quorate.core.eligibility.missing_types import is_type_on_any_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, TypeCharacteristic, check_properties
-from quorate.model.resources.workload import ResourceSpec
+from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 
 def resource_start_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalogue) -> list[Problem]:
@@ -36,6 +37,9 @@ def resource_start_problems(view: ClusterView, resource: ResourceSpec, types: Ty
         if secret.missing:
             about, command = describe_secret(resource, name), command_to_set_secret(view, resource, name)
             found.append(error("secret_missing", where=f"{where}.{name}", secret=about, command=command))
+    if not should_be_online(resource, view.intent(resource.group)):  # an older conflict must not block a repair
+        for one in exclusive_properties(manifest, resource):
+            found += taken_value_problems(view, resource, one, f"{where}.{one.name}")
     for required in manifest.required_dependencies:
         if not any(_meets(view, provider, required, types) for provider in referenced_resources(resource.depends_on)):
             found.append(

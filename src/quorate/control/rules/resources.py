@@ -20,6 +20,7 @@ from quorate.control.rules.checkpoints import (
 from quorate.control.rules.dependencies import online_dependency_problems, resource_cycle_problems
 from quorate.control.rules.disk_conflicts import disk_conflict_problems
 from quorate.control.rules.durability import durability_problems, durability_setting_conflicts
+from quorate.control.rules.exclusive_values import canonical_value, exclusive_properties, taken_value_problems
 from quorate.control.rules.placement_warnings import preferred_owner_warnings
 from quorate.control.rules.replicated_disks import replicated_disk_problems
 from quorate.control.rules.requirements import plaintext_secret_problems, singleton_problems
@@ -38,12 +39,12 @@ from quorate.model.resources.clones import instance_id
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
 from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.node_overrides import effective_values
-from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyValue
+from quorate.model.resources.properties import PropertyApplyMode, PropertyForm, PropertyValue
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import Manifest, ResourceClass, TypeCharacteristic, check_properties
 from quorate.model.resources.subnets import describe_reserved_address
 from quorate.model.resources.units import unit_name_of_type
-from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
+from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec, should_be_online
 from quorate.model.text.formatting import join_names
 
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
@@ -152,25 +153,23 @@ def _with_same(
     return [other for other in same[: MAX_REPORTED_PROBLEMS + 1] if other.id != spec.id]
 
 
-def _value(definition: PropertyDefinition, spec: ResourceSpec) -> PropertyValue:
-    value = spec.properties.get(definition.name, definition.default)
-    return str(ip_address(str(value))) if value and definition.form is PropertyForm.IP_ADDRESS else value
-
-
 def _database_conflicts(plan: Plan, manifest: Manifest, spec: ResourceSpec) -> Iterator[Problem]:
     """Refuse the data directory or the port of another database, because replicas of both run on the same nodes."""
     if not manifest.is_replicated:
         return
-    for one in (one for one in manifest.properties if one.holds_data and _value(one, spec)):
-        for other in map(plan.wanted.full_name, _with_same(plan, spec, one.name, partial(_value, one))):
-            where, directory = f"properties.{one.name}", _value(one, spec)
+    for one in (one for one in manifest.properties if one.holds_data and canonical_value(one, spec)):
+        for other in map(plan.wanted.full_name, _with_same(plan, spec, one.name, partial(canonical_value, one))):
+            where, directory = f"properties.{one.name}", canonical_value(one, spec)
             yield error("data_directory_in_use", where=where, resource=other, directory=directory, property=one.name)
     if (port := manifest.find("port")) is not None and manifest.name != REPLICATED_DISK_TYPE:
         parts = [*filter(None, (port, manifest.find("listen_addresses")))]
         for other in map(
-            plan.wanted.full_name, _with_same(plan, spec, "socket", lambda one: [_value(part, one) for part in parts])
+            plan.wanted.full_name,
+            _with_same(plan, spec, "socket", lambda one: [canonical_value(part, one) for part in parts]),
         ):
-            yield error("database_port_in_use", where="properties.port", resource=other, port=_value(port, spec))
+            yield error(
+                "database_port_in_use", where="properties.port", resource=other, port=canonical_value(port, spec)
+            )
 
 
 def _loopback_warnings(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
@@ -195,18 +194,22 @@ def _shared_value_problems(
 ) -> Iterator[Problem]:
     """Report each property that must be unique, but has the same value in another resource of this type.
 
-    New duplicates within a group are errors, and all others are warnings.
+    A new duplicate is an error within a group, or if both resources should be online. All others are warnings.
     """
-    if manifest.resource_class is ResourceClass.STORAGE:
-        return  # `disk_conflict_problems` refuses a shared disk
-    for one in manifest.properties:
-        if one.exclusive and (value := spec.properties.get(one.name)) is not None:
-            for other in _with_same(plan, spec, one.name, partial(_value, one)):
-                where, name = f"properties.{one.name}", plan.wanted.full_name(other)
-                if other.group == spec.group and old.get(one.name) != value and not plan.restores:
-                    yield error("value_twice_in_group", where=where, resource=name, property=one.name, value=value)
-                else:
-                    yield warning("value_in_use", where=where, resource=name, property=one.name, value=value)
+    is_wanted = should_be_online(spec, plan.wanted.intent(spec.group))
+    for one in exclusive_properties(manifest, spec):
+        where, value = f"properties.{one.name}", spec.properties[one.name]
+        is_new = old.get(one.name) != value and not plan.restores
+        others = _with_same(plan, spec, one.name, partial(canonical_value, one))
+        if others and is_new and is_wanted and (taken := [*taken_value_problems(plan.wanted, spec, one, where)]):
+            yield from taken
+            continue
+        for other in others:
+            name = plan.wanted.full_name(other)
+            if other.group == spec.group and is_new:
+                yield error("value_twice_in_group", where=where, resource=name, property=one.name, value=value)
+            else:
+                yield warning("value_in_use", where=where, resource=name, property=one.name, value=value)
 
 
 def validate_resource_spec(spec: ResourceSpec, manifest: Manifest) -> list[Problem]:

@@ -458,6 +458,11 @@ PROBLEMS: Final[Messages] = {
         cause="Only one of these resources can work at a time.",
         remedy="give another value, or keep one of the resources offline",
     ),
+    "value_taken": Message(
+        "resource {resource} has the same {property}, {value}, and should be online",
+        cause="Only one of these resources can work at a time. The second could take the value during a failover.",
+        remedy="give another value, or first run: quorate resource stop {resource}",
+    ),
     "value_twice_in_group": Message(
         "resource {resource} in the same group already has this {property}: {value}",
         cause="The resources of a group start together, but only one of these two can work at a time.",

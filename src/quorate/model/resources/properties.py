@@ -128,8 +128,9 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     first, and fall back to `Context.properties` if that returns None."""
     exclusive: bool = False
     """If true, only one resource of this type should have a certain value, for example an address. For a second
-    resource with the same value, the cluster shows a warning, or an error in the same group. In a type of the class
-    STORAGE, the value names a disk, and a second resource is always refused."""
+    resource with the same value, the cluster shows a warning. It refuses one in the same group, and does not let a
+    second group start with the value. In a type of the class STORAGE, the value names a disk, and a second resource is
+    always refused."""
     only_with: tuple[str, tuple[str, ...]] | None = None
     """The name of another property, and some of its values. With any other value, this property is refused, and is not
     required."""

@@ -9,12 +9,24 @@ import contextlib
 import os
 import signal
 from collections.abc import Collection, Mapping
-from typing import Final
+from pathlib import Path
+from typing import Final, assert_never
 
 from quorate.adapters.kernel.packet_filter import AddressGuardError, IsolationFilter
+from quorate.files.cgroups import cgroup_directory, kill_cgroup_processes
 from quorate.node.hardening import log
 from quorate.node.sentinel.handles import HandleRegistry, terminate_handle
-from quorate.wire.handles import ProcessHandle
+from quorate.wire.handles import (
+    AddressHandle,
+    CgroupHandle,
+    FileSystemHandle,
+    Handle,
+    NetworkFileSystemHandle,
+    OtherHandle,
+    ProcessHandle,
+    ReplicatedDiskHandle,
+    UnitHandle,
+)
 from quorate.wire.sentinel_channel import InjectFailure
 
 NFT_TABLE_NAME: Final = "quorate_drill"
@@ -36,10 +48,9 @@ class DrillRunner:
             case "crash":
                 log(f"drill: the processes of resource {drill.resource} are killed")
                 for handle, resource in list(self._handles.resources.items()):
-                    if resource == drill.resource and isinstance(handle, ProcessHandle):
+                    if resource == drill.resource:
                         with contextlib.suppress(OSError):
-                            if (pidfd := terminate_handle(handle)) >= 0:
-                                os.close(pidfd)
+                            _kill_processes(handle)
             case "isolate":
                 duration_ms = min(max(drill.duration_ms, 1), MAX_ISOLATION_MS)
                 log(f"drill: this node is isolated from the other nodes for {duration_ms} ms")
@@ -68,6 +79,22 @@ class DrillRunner:
                 contextlib.closing(IsolationFilter(NFT_TABLE_NAME)) as isolation,
             ):
                 isolation.remove()
+
+
+def _kill_processes(handle: Handle) -> None:
+    """Kill the processes that a handle names, as a crash would, and clean up nothing. May raise OSError."""
+    match handle:
+        case ProcessHandle():
+            if (pidfd := terminate_handle(handle)) >= 0:
+                os.close(pidfd)
+        case CgroupHandle():
+            kill_cgroup_processes(Path(handle.folder))
+        case UnitHandle():
+            kill_cgroup_processes(cgroup_directory(handle.control_group))
+        case AddressHandle() | FileSystemHandle() | NetworkFileSystemHandle() | ReplicatedDiskHandle() | OtherHandle():
+            pass
+        case _:
+            assert_never(handle)
 
 
 def peer_addresses(node: int, addresses: Mapping[int, Mapping[str, str]], fabric: Mapping[int, str]) -> frozenset[str]:
