@@ -183,8 +183,12 @@ def test_group_with_a_duplicate_address_does_not_take_the_clients_when_it_moves(
     owners = ",".join(cluster.others(PREFERRED_NODE))
     with under_watch(cluster):
         began_s = boot_time_s()
+        add = ("add", "twin", "--address", f"{VIRTUAL_IP}/24", "--possible-owner", owners)
+        assert "[value_taken" in quorate(cluster.lab, 1, *add).stderr
+        # web keeps its address until it restarts. So the configuration shows no conflict, and only the network does.
+        cluster.scenario.cli(1, "resource", "set", "web/address", "address=10.77.9.177")
         try:
-            added = quorate(cluster.lab, 1, "add", "twin", "--address", f"{VIRTUAL_IP}/24", "--possible-owner", owners)
+            added = quorate(cluster.lab, 1, *add)
             assert "already in use" in added.stdout + added.stderr
             for _ in range(2):
                 before = cluster.read_json("node1", "group", "show", "twin")["owner"]
@@ -193,6 +197,7 @@ def test_group_with_a_duplicate_address_does_not_take_the_clients_when_it_moves(
             cluster.assert_no_interruption(began_s)
         finally:
             cluster.scenario.cli(1, "remove", "twin", "--yes")
+            cluster.scenario.cli(1, "resource", "set", "web/address", f"address={VIRTUAL_IP}")
 
 
 def test_packets_to_the_heartbeat_port_are_refused_on_another_network(cluster: Cluster) -> None:
