@@ -179,6 +179,32 @@ def test_second_group_cannot_start_with_an_address_that_is_in_use(line: CommandL
     line.run(*command.split(), "--dry-run")
 
 
+@pytest.mark.parametrize("change", ["resource set spare/address address=10.77.9.101", "resource delete spare/address"])
+def test_revert_gives_no_online_group_an_address_that_is_in_use(line: CommandLine, change: str) -> None:
+    for group in ("web", "spare"):
+        line.run("add", group, "--address", "10.77.9.100/24", "--no-start")
+    line.run(*change.split())
+    made = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]
+    for group in ("web", "spare"):
+        line.run("group", "start", group)
+    assert "[value_taken" in line.run("history", "revert", made, status=2)
+    line.run("group", "stop", "spare")
+    line.run("history", "revert", made)
+
+
+@pytest.mark.parametrize(("old", "new"), [("blue", "green"), ("green", "blue")])
+def test_file_gives_an_address_to_another_group_in_any_order(
+    line: CommandLine, tmp_path: Path, old: str, new: str
+) -> None:
+    for group in ("blue", "green"):
+        line.run("add", group, "--address", "10.77.9.100/24", "--no-start")
+    line.run("group", "start", old)
+    states = {old: {"state": "offline"}, new: {"state": "online"}}
+    (tmp_path / "file").write_text(json.dumps({"groups": states}, sort_keys=True))
+    line.run("apply", "-f", str(tmp_path / "file"))
+    assert json.loads(line.run("group", "show", new, "--json"))["desired_state"] == "online"
+
+
 def test_history_of_a_group_has_the_changes_of_its_resources(line: CommandLine) -> None:
     for group in ("web", "shop"):
         line.run("add", group, "--program", "/bin/sleep 9", "user=nobody", "--no-start")

@@ -217,7 +217,7 @@ def test_exit_status_is_4_if_there_is_no_cluster_or_no_connection(
     assert (result.exit_code, "no_cluster_here" in result.output) == (4, True)
     result = CliRunner().invoke(main, ["group", "list", "--endpoint", f"unix:{tmp_path}/nothing.sock"])
     assert (result.exit_code, "no_connection" in result.output) == (4, True)
-    for wrong in ("ftp://x", "https://n1:74OO", "n1:99999", "https://fd00::1:7400", "https://[::1"):
+    for wrong in ("ftp://x", "https://n1:74OO", "n1:99999", "n1:0", "https://fd00::1:7400", "https://[::1"):
         result = CliRunner().invoke(main, ["group", "list", "--endpoint", wrong])
         assert (result.exit_code, "endpoint_form" in result.output) == (2, True), wrong
 

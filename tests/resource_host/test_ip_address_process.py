@@ -102,9 +102,11 @@ def has_waited(service: ServiceEnd) -> bool:
 
 
 @pytest.mark.root
+@pytest.mark.parametrize("starts_together", [False, True])
 def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_the_first_one(
-    cable: tuple[Namespace, Namespace], tmp_path: Path
+    cable: tuple[Namespace, Namespace], tmp_path: Path, *, starts_together: bool
 ) -> None:
+    """Both start together in a failover. The second then begins while the first still probes the network."""
     owner, client = cable
     guard = owner.inside(AddressGuard)
     guard.install()
@@ -115,13 +117,21 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
             service = host.connect()
-            bring_online(service, Open("r", "ip_address", "address", properties))
+            service.send(Open("r", "ip_address", "address", properties), Online("r", 1))
+            if not starts_together:
+                service.state(ReportedState.ONLINE)
             service.send(Open("second", "ip_address", "second", properties), Online("second", 1))
             assert "another resource on this node has" in service.state(ReportedState.CANNOT_HERE, "second").detail
             service.send(Offline("second", 2))
             service.state(ReportedState.OFFLINE, "second")
+            if not any(isinstance(one, StateReport) and one.state is ReportedState.ONLINE for one in service.seen):
+                service.state(ReportedState.ONLINE)
             assert who_has(client, 10_000) is not None
             assert guard.list_protected() == (ADDRESS,)
+            service.send(Offline("r", 2))
+            service.state(ReportedState.OFFLINE)
+            service.send(Online("second", 3))
+            service.state(ReportedState.ONLINE, "second")
     finally:
         guard.close()
 

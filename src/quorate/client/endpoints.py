@@ -120,10 +120,10 @@ def _https_url(text: str) -> str | None:
     """Return an address as `https://HOST:PORT`, or None if it is invalid or has another scheme."""
     try:
         parts = urlsplit(text if "://" in text else f"https://{text}")
-        port = parts.port or DEFAULT_PORT
+        port = DEFAULT_PORT if parts.port is None else parts.port
     except ValueError:
         return None
-    if parts.scheme != "https" or not parts.hostname:
+    if parts.scheme != "https" or not parts.hostname or not port:
         return None
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     return f"https://{host}:{port}"

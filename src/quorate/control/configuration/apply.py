@@ -129,7 +129,8 @@ def _plan_file(
             _with_file_path(path, one) for one in (*step.problems, *_notices(combined.view, given, step, path))
         ]
     groups = {spec.name.casefold(): spec for spec in combined.view.specs(GROUP).values()}
-    for name, entry in given.wanted.groups.items():
+    # Stops come first, because they can free an address for a group that starts.
+    for name, entry in sorted(given.wanted.groups.items(), key=lambda item: item[1].state == "online"):
         if (spec := groups.get(name.casefold())) and entry.state not in {None, desired_state(combined.view, spec.id)}:
             run(f"groups.{name}.state", start_group if entry.state == "online" else stop_group, spec.id)
     problems += (

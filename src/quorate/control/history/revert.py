@@ -6,11 +6,12 @@ A revert restores only the fields that the past change touched. It obeys the sam
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import execute
+from quorate.control.execution.executor import changed_view, execute
+from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import SecretHolder, missing_secret_warnings
 from quorate.control.execution.specs import (
     cached_spec_dict,
@@ -22,12 +23,14 @@ from quorate.control.execution.specs import (
 )
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
 from quorate.control.planner import change_objects, restored_record
+from quorate.control.rules.exclusive_values import canonical_value, exclusive_properties, taken_value_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.references import Target, target_of
 from quorate.model.base import Value, replace
 from quorate.model.history.changes import JsonObject, KeyEdit
 from quorate.model.kinds import kind_of, kind_of_key, name_of
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
+from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 
 async def revert_change(
@@ -67,6 +70,8 @@ def build_revert(
         raise Refused(dict.fromkeys(problem for problem in problems if problem.severity is Severity.ERROR))
     done = ChangeResult(id=record.object_id, name=record.object_name or record.object_id)
     change = change_objects(view, wanted, change_context, done, restores=True)
+    if taken := [*_taken_value_problems(view, changed_view(view, change), wanted.values(), change_context.types)]:
+        raise Refused(taken)
     created = (spec for key, spec in wanted.items() if isinstance(spec, SecretHolder) and view.spec(key) is None)
     problems += [one for spec in created for one in missing_secret_warnings(view, None, spec)]
     change = replace(change, result=replace(change.result, warnings=(*problems, *change.result.warnings)))
@@ -77,6 +82,18 @@ def build_revert(
         change, change_context, verb="revert", kind=record.kind, object_id=record.object_id,
         object_name=record.object_name, detail=detail,
     )  # fmt: skip
+
+
+def _taken_value_problems(
+    view: ClusterView, after: ClusterView, specs: Iterable[Value | None], types: TypeCatalogue
+) -> Iterator[Problem]:
+    """Refuse an exclusive value that another group has taken since. The planner lets restored objects share values."""
+    for spec in (one for one in specs if isinstance(one, ResourceSpec)):
+        before, manifest = view.resources.get(spec.id), types.find(spec.type)
+        if manifest is not None and should_be_online(spec, after.intent(spec.group)):
+            for one in exclusive_properties(manifest, spec):
+                if before is None or canonical_value(one, before.record) != canonical_value(one, spec):
+                    yield from taken_value_problems(after, spec, one, f"properties.{one.name}")
 
 
 def _present_names(view: ClusterView, earlier: Mapping[str, JsonObject]) -> dict[Target, str]:

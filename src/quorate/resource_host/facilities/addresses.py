@@ -97,8 +97,6 @@ class VirtualIpManager(Addresses):
 
     @override
     async def protect(self, address: ServiceAddress) -> None:
-        if address not in self._registered and self._address_table.holds(self._on_interface(address)):
-            raise HoldRefused(f"another resource on this node has the address {address.address}")
         await self._protect(address, address.interface_index)
 
     @override
@@ -161,7 +159,14 @@ class VirtualIpManager(Addresses):
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
         handle = AddressHandle(interface_index, address.address, address.prefix_length)
-        await self._handles.register(self._resource_id, handle)
+        # Claim before the first await. Two resources that start together would otherwise both add the address.
+        self._address_table.claim(interface_index, address.address, self._resource_id)
+        try:
+            await self._handles.register(self._resource_id, handle)
+        except BaseException:
+            if address not in self._registered:
+                self._address_table.unclaim(interface_index, address.address)
+            raise
         self._registered[address] = handle
         self._address_table.protect(address.address)
 
@@ -178,7 +183,9 @@ class VirtualIpManager(Addresses):
     async def _release(self, address: ServiceAddress) -> None:
         if address in self._registered:  # otherwise, another resource may have the address
             self._address_table.remove(self._on_interface(address))
-            await self._handles.release(self._resource_id, self._registered.pop(address))
+            handle = self._registered.pop(address)
+            self._address_table.unclaim(handle.interface_index, handle.address)
+            await self._handles.release(self._resource_id, handle)
 
     def _on_interface(self, address: ServiceAddress) -> InterfaceAddress:
         index = self._registered.get(address, address).interface_index
