@@ -117,9 +117,11 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
     try:
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
             service = host.connect()
-            service.send(Open("r", "ip_address", "address", properties), Online("r", 1))
-            if not starts_together:
-                service.state(ReportedState.ONLINE)
+            first = Open("r", "ip_address", "address", properties)
+            if starts_together:
+                service.send(first, Online("r", 1))
+            else:
+                bring_online(service, first)
             service.send(Open("second", "ip_address", "second", properties), Online("second", 1))
             assert "another resource on this node has" in service.state(ReportedState.CANNOT_HERE, "second").detail
             service.send(Offline("second", 2))

@@ -87,7 +87,7 @@ def build_revert(
 def _taken_value_problems(
     view: ClusterView, after: ClusterView, specs: Iterable[Value | None], types: TypeCatalogue
 ) -> Iterator[Problem]:
-    """Refuse an exclusive value that another group has taken since. The planner lets restored objects share values."""
+    """Yield an error for each exclusive value that another group now uses. The planner skips this in a revert."""
     for spec in (one for one in specs if isinstance(one, ResourceSpec)):
         before, manifest = view.resources.get(spec.id), types.find(spec.type)
         if manifest is not None and should_be_online(spec, after.intent(spec.group)):

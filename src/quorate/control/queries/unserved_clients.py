@@ -44,7 +44,7 @@ def unserved_client_problems(view: ClusterView, wall_s: float) -> list[Problem]:
 
 
 def _shared_address_warnings(view: ClusterView) -> list[Problem]:
-    """Warn if resources with the same virtual IP should be online: those of agents, or after a restore or upgrade."""
+    """Warn if several resources with the same virtual IP should be online, for example after a restore."""
     users = dict[str, list[str]]()
     for spec in (known.record for known in view.stored_resources.values()):
         assignment = view.assignments.get(spec.group)

@@ -1,27 +1,24 @@
-"""Let only one group at a time be online with an exclusive value, such as an IP address.
+"""Prevent two online groups from having the same value of an exclusive property, such as a virtual IP.
 
 A second group would fail, but keep trying. It could then take the value while the first group fails over.
 """
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator
-from ipaddress import ip_address
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
 from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.model.resources.virtual_ips import normal_address
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 
 def canonical_value(definition: PropertyDefinition, spec: ResourceSpec) -> PropertyValue:
-    """Return a resource's value of a property, or its default. All spellings of an IP address give the same value."""
+    """Return the value of a resource's property, or its default. An IP address is normalized."""
     value = spec.properties.get(definition.name, definition.default)
-    with contextlib.suppress(ValueError):  # `check_properties` reports it
-        return str(ip_address(str(value))) if definition.form is PropertyForm.IP_ADDRESS else value
-    return value
+    return (normal_address(str(value)) or value) if definition.form is PropertyForm.IP_ADDRESS else value
 
 
 def exclusive_properties(manifest: Manifest, spec: ResourceSpec) -> list[PropertyDefinition]:
@@ -34,7 +31,7 @@ def exclusive_properties(manifest: Manifest, spec: ResourceSpec) -> list[Propert
 def taken_value_problems(
     view: ClusterView, spec: ResourceSpec, definition: PropertyDefinition, where: str
 ) -> Iterator[Problem]:
-    """Yield an error if a resource in another group has this resource's value of a property, and should be online."""
+    """Yield an error if a resource in another group has the same value for this property, and should be online."""
     value = canonical_value(definition, spec)
     others = (known.record for known in view.stored_resources.values())
     for other in (one for one in others if one.type == spec.type and one.group != spec.group):

@@ -82,7 +82,7 @@ class DrillRunner:
 
 
 def _kill_processes(handle: Handle) -> None:
-    """Kill the processes that a handle names, as a crash would, and clean up nothing. May raise OSError."""
+    """Send SIGKILL to the processes of a handle, without any cleanup. May raise OSError."""
     match handle:
         case ProcessHandle():
             if (pidfd := terminate_handle(handle)) >= 0:

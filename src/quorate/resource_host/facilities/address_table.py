@@ -49,7 +49,7 @@ class AddressTable:
         self._change_socket: NetworkChangeSocket | None = None
         self._held: dict[InterfaceAddress, Callable[[str], object]] = {}
         self._claims: dict[tuple[int, str], str] = {}
-        """The ID of the resource that has claimed each address, by interface index and address."""
+        """Maps (interface index, address) to the ID of the resource that has claimed the address."""
         self._lock = threading.Lock()  # the watchdog thread must not renew an address that the loop is deleting
         self._renewed_s = 0.0
         self._lifetime_s = int(address_lifetime_s(0.0))
@@ -99,12 +99,12 @@ class AddressTable:
         return address in self._cached
 
     def claim(self, interface_index: int, address: str, resource_id: str) -> None:
-        """Reserve an address for a resource until `unclaim`. Raise HoldRefused if another resource has claimed it."""
+        """Claim an address for a resource until `unclaim`. Raise HoldRefused if another resource has claimed it."""
         if self._claims.setdefault((interface_index, address), resource_id) != resource_id:
             raise HoldRefused(f"another resource on this node has the address {address}")
 
     def unclaim(self, interface_index: int, address: str) -> None:
-        """End the reservation of an address."""
+        """Release the claim on an address."""
         self._claims.pop((interface_index, address), None)
 
     def protect(self, address: str) -> None:
