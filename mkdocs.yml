@@ -14,7 +14,6 @@ validation:
   unrecognized_links: warn
   anchors: warn
 not_in_nav: |
-  /behaviours/
   /decisions/
 nav:
   - index.md
@@ -122,6 +121,4 @@ nav:
   - For contributors:
       - contributing.md
       - decisions/README.md
-      - Behaviours of WSFC: behaviours/01-concepts.md
-      - conformance.md
       - howto/simulate.md

@@ -89,7 +89,7 @@ async def fill(world: NodeInMemory) -> str:
         await make_group(world, name)
         await make_resource(world, f"{name}-app", name)
         await world.assign(name, 1 + number % NODES)
-        await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: start_group(view, name, context))
         await world.report_desired_states(name)
     signed_in = new_session("ann", "viewer", "node 1", "", world.now_s)
     await run(world, lambda view, _: create_session(view, token_hash(make_session_key(SESSION, "")), signed_in))
@@ -164,7 +164,7 @@ async def change_ms(world: NodeInMemory, http: httpx2.AsyncClient, lines: AsyncI
         name = f"g{number + 10:04}"
         await asyncio.sleep(1.5)
         began_s = time.perf_counter()
-        await run(world, lambda view, context, name=name: stop_group(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: stop_group(view, name, context))
         while await anext(lines) != "event: changed":
             pass
         async with asyncio.timeout(TIMEOUT_S):

@@ -65,7 +65,7 @@ class Meter:
         inputs = (loop.receive, loop.tick, loop.on_order, loop.on_renewal, loop.on_progress)
         for method in (*inputs, loop.deadline, loop.take_outputs):
             setattr(loop, method.__name__, self._timed(method))
-        node.service.step = self._timed(node.service.step)  # type: ignore[assignment, method-assign]
+        node.service.step = self._timed(node.service.step)
 
     def _timed(self, work: Callable[..., object]) -> Callable[..., object]:
         def timed(*args: object) -> object:

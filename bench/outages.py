@@ -107,7 +107,7 @@ class Bench:
             self.place(owner)
             if (self.leader() == owner) != leader:
                 continue
-            found.append(self.probe(lambda o=owner: lab.power_off(o)))  # type: ignore[misc]
+            found.append(self.probe(lambda o=owner: lab.power_off(o)))
             lab.power_on(owner, program=CLI_ARGV)
             self.whole()
         return found
@@ -118,7 +118,7 @@ class Bench:
         for _ in range(self.runs):
             owner = self.scenario.owner().name
             self.place(owner)
-            found.append(self.probe(lambda o=owner: lab.partition(o, "others")))  # type: ignore[misc]
+            found.append(self.probe(lambda o=owner: lab.partition(o, "others")))
             lab.heal()
             self.whole()
         return found
@@ -159,7 +159,7 @@ class Bench:
         found = []
         for _ in range(min(self.runs, 5)):
             owner = self.scenario.owner().name
-            found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["daemon"]), settle_s=2.5, online=False))  # type: ignore[misc]
+            found.append(self.probe(lambda o=owner: self.scenario.lab.kill(o, ["daemon"]), settle_s=2.5, online=False))
             time.sleep(BACKOFF_RESET_AFTER_S)  # a daemon that is killed often is restarted later each time
         return found
 

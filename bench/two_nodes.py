@@ -92,7 +92,7 @@ def simulated(profile: str, runs: int, *, storage: str, lock_held_s: float = 0.0
         owner.power_off()
         if lock_held_s:
             world.storage.holder = start
-            world.at(world.now + lock_held_s, lambda world=world, n=victim: world.storage.drop(n))  # type: ignore[misc]
+            world.at(world.now + lock_held_s, lambda world=world, n=victim: world.storage.drop(n))
         began = world.now
         while world.offline_groups():
             world.run(until=world.now + 0.005)

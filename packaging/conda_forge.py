@@ -11,7 +11,7 @@ import os
 import sys
 from typing import Final
 
-import rattler.exceptions  # type: ignore[import-not-found]
+import rattler.exceptions
 from inputs import CACHE
 
 CHANNELS: Final = [os.environ.get("QUORATE_CONDA_MIRROR") or "conda-forge"]

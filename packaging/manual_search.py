@@ -10,7 +10,7 @@ from typing import Final
 
 from mkdocs.config.defaults import MkDocsConfig
 
-FOR_CONTRIBUTORS: Final = ("contributing/", "decisions/", "behaviours/", "conformance/", "howto/simulate/")
+FOR_CONTRIBUTORS: Final = ("contributing/", "decisions/", "howto/simulate/")
 CONTENTS: Final = ""
 COMMANDS: Final = "reference/commands/"
 MESSAGES: Final = "reference/messages/"

@@ -1,7 +1,4 @@
-"""Settings of all tests: the marker `conformance` is checked, and each worker has its own loopback addresses for labs.
-
-`conformance_report` makes the published page from the markers.
-"""
+"""Settings of all tests: their order and timeouts. Each worker has its own loopback addresses for labs."""
 
 from __future__ import annotations
 
@@ -17,9 +14,8 @@ from typing import override
 import pytest
 from hypothesis import settings
 from in_soak import SEED
-from pages.conformance_report import REPORT, Checklist, markers_of, report_of
 from runner.outcomes import WITH_REAL_NODES
-from xdist.scheduler import LoadFileScheduling  # type: ignore[import-untyped]
+from xdist.scheduler import LoadFileScheduling
 
 from quorate.adapters.process import syscalls
 from quorate.lab.privileges import can_use_namespaces
@@ -119,7 +115,7 @@ time."""
 ORDER = [file for files in TOGETHER for file in files]
 
 
-class KeepTogether(LoadFileScheduling):  # type: ignore[misc]
+class KeepTogether(LoadFileScheduling):
     """Gives all files that share a cluster to one worker."""
 
     @override
@@ -177,15 +173,9 @@ def _extend_timeout(item: pytest.Item) -> None:
         item.add_marker(pytest.mark.timeout(SOAK_TIMEOUT_S), append=False)
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Order the tests, and set the soak's timeout. Refuse a marker with an unknown id: it would test nothing."""
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Order the tests, and set the soak's timeout."""
     items.sort(key=_rank)
     for item in items:
         if item.get_closest_marker("soak"):
             _extend_timeout(item)
-    if config.args == config.getini("testpaths"):
-        config.stash[REPORT] = report_of(items)  # before any test is deselected
-    known = Checklist.committed().tiers
-    wrong = sorted(f"{item.nodeid}: {line}" for item in items for line in markers_of(item) if line not in known)
-    if wrong:
-        raise pytest.UsageError("no such line in docs/conformance-ids.toml:\n  " + "\n  ".join(wrong))

@@ -60,7 +60,7 @@ async def test_mail_has_what_is_wrong_and_what_to_do() -> None:
         receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org, b@example.org", server=place)
         assert not await RealAlertSender().send(receiver, {}, MESSAGE)
         (mail,) = inbox.mails
-        body = str(mail.get_payload(decode=True), "utf-8")  # type: ignore[arg-type]
+        body = str(mail.get_payload(decode=True), "utf-8")
         assert "group web is not online: über" in body
         assert "What to do: quorate explain group web" in body
         assert mail["To"] == "ops@example.org, b@example.org"

@@ -43,7 +43,6 @@ def test_backup_to_a_directory_gets_a_new_file_and_backup_to_a_file_replaces_it(
     assert len(list(tmp_path.iterdir())) == 2, "nothing else stays"
 
 
-@pytest.mark.conformance("DB-11")
 def test_backup_to_an_unusable_target_is_refused_and_changes_no_file(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("kept")
     for directory in (tmp_path / "file", tmp_path / "nowhere"):
@@ -78,7 +77,6 @@ FULL = """
 
 
 @pytest.mark.root
-@pytest.mark.conformance("DB-11")
 def test_previous_backup_stays_if_the_disk_is_full_or_read_only(tmp_path: Path) -> None:
     done = subprocess.run(
         ["unshare", "--mount", sys.executable, "-c", dedent(FULL), str(tmp_path)],

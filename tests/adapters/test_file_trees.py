@@ -168,7 +168,7 @@ ROOT = FileEntry(path="", kind="folder", mode=0o755)
         (FileEntry(path="", kind="link", target="/etc"), FileEntry(path="passwd", kind="file")),
         (ROOT, FileEntry(path="a", kind="link", target="/etc"), FileEntry(path="a", kind="folder")),
         (ROOT, FileEntry(path="device", kind="file", mode=stat.S_IFCHR | 0o666)),
-        (ROOT, FileEntry(path="device", kind="device")),  # type: ignore[arg-type]
+        (ROOT, FileEntry(path="device", kind="device")),
     ],
 )
 def test_saved_tree_with_unsafe_paths_links_or_devices_is_refused(entries: tuple[FileEntry, ...]) -> None:

@@ -29,7 +29,7 @@ class Paths:
         self.responsive = [threading.Event() for _ in self.cables]
         for cable, responsive in zip(self.cables, self.responsive, strict=True):
             responsive.set()
-            cable.before = responsive.wait  # type: ignore[assignment]
+            cable.before = responsive.wait
         by_name: dict[Hashable, ScsiTransport] = {cable: cable for cable in self.cables}
         self.disk = OpenDisk(*(WatchedPath(cable, by_name, probe_delay_s) for cable in self.cables))
 

@@ -109,7 +109,7 @@ class RegistersPathsInUse(SharedDisk):
     def __init__(self, disk: OpenDisk, counter_bits: int) -> None:
         super().__init__(disk, counter_bits)
         for path in disk.paths:
-            path.disable = lambda: None  # type: ignore[method-assign]
+            path.disable = lambda: None
 
 
 class LooksOnlyBeforeItRegisters(SharedDisk):
@@ -133,7 +133,7 @@ def test_path_gets_no_key_and_owner_keeps_the_disk_if_multipathd_does_not_respon
 
     target = MemoryTarget()
     disk = OpenDisk(target.path(""), target.path(""))
-    disk.paths[1].is_plugged, disk.paths[1].disable = False, fail  # type: ignore[method-assign]
+    disk.paths[1].is_plugged, disk.paths[1].disable = False, fail
     SharedDisk(disk).take(PREVIOUS, 0)
     disk.paths[1].is_plugged = True
     assert (SharedDisk(disk).verify_reservation(PREVIOUS), SharedDisk(disk).keys()) == (True, (PREVIOUS,))

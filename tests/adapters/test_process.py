@@ -29,7 +29,7 @@ from quorate.wire.lease_page import LeaseWriter
 
 def launch(*arguments: str, **rest: object) -> LaunchSpec:
     given: dict[str, object] = {"working_directory": "/", "environment": {"PATH": os.environ["PATH"]}, **rest}
-    return LaunchSpec(arguments=arguments, **given)  # type: ignore[arg-type]
+    return LaunchSpec(arguments=arguments, **given)
 
 
 async def grant(pid: int, start_time_ticks: int) -> None:

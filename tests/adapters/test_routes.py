@@ -109,7 +109,6 @@ def test_fabric_connects_two_nodes_over_a_network_with_only_ipv6(cable: tuple[Na
         fabric.close()
 
 
-@pytest.mark.conformance("NW-06")
 def test_network_with_a_lower_metric_is_used_after_it_has_worked_for_five_seconds(
     cable: tuple[Namespace, Namespace],
 ) -> None:

@@ -45,7 +45,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
             await make_group(world, group)
             await make_resource(world, resource, group)
             await world.assign(group, 1)
-            await run(world, lambda view, context, group=group: start_group(view, group, context))  # type: ignore[misc]
+            await run(world, lambda view, context, group=group: start_group(view, group, context))
         await world.report_desired_states("web")
         await world.report_states("mail", {"smtp": "failed"})
         await world.put((keys.BACKUP_STATUS, BackupStatus(at_s=world.now_s - 60)))

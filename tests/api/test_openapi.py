@@ -235,4 +235,4 @@ def test_examples_are_inputs_that_the_api_accepts(kind: type[Value]) -> None:
 
 
 def test_descriptions_have_nothing_that_is_only_for_our_developers() -> None:
-    assert re.findall(r".{30}(?:[Rr]aises? [A-Z]|design §|behaviours \d|decision \d).{10}", str(document())) == []
+    assert re.findall(r".{30}(?:[Rr]aises? [A-Z]|design §|decision \d).{10}", str(document())) == []

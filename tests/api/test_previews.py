@@ -106,7 +106,7 @@ async def test_preview_still_holds_after_other_measurements(world: NodeInMemory,
 
 async def test_preview_of_a_drain_that_cannot_proceed_names_the_causes(world: NodeInMemory) -> None:
     for node in ("node2", "node3"):
-        await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))  # type: ignore[misc]
+        await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))
     found = await preview(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o))
     assert not found.steps
     assert [(one.group, one.node) for one in found.waiting] == [("web", "node1")]
@@ -115,7 +115,6 @@ async def test_preview_of_a_drain_that_cannot_proceed_names_the_causes(world: No
     assert not other.waiting
 
 
-@pytest.mark.conformance("PP-06")
 async def test_preview_refuses_what_the_change_itself_would_refuse(world: NodeInMemory) -> None:
     with pytest.raises(Refused):
         await preview(world, lambda v, o: groups.stop_group(v, "nobody", o))
@@ -182,7 +181,7 @@ async def test_cluster_status_warns_if_a_group_has_no_failover_target(world: Nod
     codes = [problem.code for problem in cluster_status(world).problems]
     assert "no_failover_target" not in codes
     for node in ("node2", "node3"):
-        await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))  # type: ignore[misc]
+        await run(world, lambda v, o, node=node: nodes.pause_node(v, node, o))
     told = [p.what for p in cluster_status(world).problems if p.code == "no_failover_target"]
     assert told == ["if node1 fails, no other node can run web"]
     loss = foreseeing.forecast_failures(world).losses[0]
@@ -205,7 +204,7 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
     async with faces_world(tmp_path, nodes=2) as world:
         light = model == "light_witness"
         kind = "share" if light else "directory"
-        spec = QuorumSpec(model=model, kind=kind, path="/srv/q", votes=0 if light else 1)  # type: ignore[arg-type]
+        spec = QuorumSpec(model=model, kind=kind, path="/srv/q", votes=0 if light else 1)
         statuses = [
             (
                 keys.node_status_key(node, "quorum"),

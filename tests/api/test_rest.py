@@ -61,7 +61,6 @@ async def test_internal_fault_is_logged_with_the_route_but_without_data_of_the_r
     assert "chosen" not in logging.Formatter().format(record)  # pytest also switches the log of accesses on
 
 
-@pytest.mark.conformance("ST-03")
 async def test_group_can_be_created_brought_online_and_shown_but_not_deleted_while_online(rest: Rest) -> None:
     async with rest.local() as http:
         made = await http.post("/v1/groups", json={"name": "web", "preferred_owners": ["node1"]})
@@ -90,7 +89,6 @@ async def test_group_can_be_created_brought_online_and_shown_but_not_deleted_whi
         assert status["as_of"]["age_s"] == 0.25
 
 
-@pytest.mark.conformance("RS-01", "ST-01")
 async def test_online_request_returns_before_the_resource_is_online(rest: Rest) -> None:
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "web"})
@@ -131,7 +129,6 @@ async def test_loss_of_changes_must_be_allowed_by_a_setting_or_accepted_while_re
             assert codes(answer) == {code}
 
 
-@pytest.mark.conformance("ST-05")
 async def test_group_comes_online_on_the_named_node_or_the_response_says_why_not(rest: Rest) -> None:
     world, at = rest.world, {"to": "node2", "wait_s": "30"}
     async with rest.local() as http:
@@ -187,7 +184,6 @@ async def test_group_comes_online_on_the_named_node_or_the_response_says_why_not
         assert told["remedy"].startswith("remove the cause of the failure on node1")
 
 
-@pytest.mark.conformance("QU-08")
 async def test_storage_without_locks_cannot_become_the_quorum_resource(rest: Rest, tmp_path: Path) -> None:
     storage = DirectoryStorage(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, "nfs", "server"))
     rest.world.storage_complaints[str(tmp_path)] = await storage.check()
@@ -197,7 +193,6 @@ async def test_storage_without_locks_cannot_become_the_quorum_resource(rest: Res
     assert rest.world.view.quorum_spec.model == "node_majority"
 
 
-@pytest.mark.conformance("RT-21")
 async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tmp_path: Path, rest: Rest) -> None:
     there, missing = tmp_path / "share", tmp_path / "missing"
     there.mkdir()
@@ -210,7 +205,6 @@ async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tm
     assert rest.world.engine.engine.revision == revision
 
 
-@pytest.mark.conformance("AP-10")
 async def test_every_query_refuses_a_name_that_does_not_exist(rest: Rest) -> None:
     paths = [route.path for route in ROUTES if route.method == "GET" and "{name}" in route.path]
     assert {"/v1/groups/{name}", "/v1/resources/{name}", "/v1/nodes/{name}"} <= set(paths)
@@ -283,7 +277,6 @@ async def test_event_stream_continues_after_the_last_event_that_the_client_names
         assert gap[0]["kind"] == "reconnected"
 
 
-@pytest.mark.conformance("EV-01")
 async def test_each_subscriber_receives_only_events_of_the_kinds_that_it_asked_for(rest: Rest) -> None:
     async with rest.local() as http:
         subscribers = []

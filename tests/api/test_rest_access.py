@@ -44,7 +44,6 @@ def test_other_local_users_have_no_role_unless_the_node_runs_as_them() -> None:
 
 
 @pytest.mark.parametrize("role", ["viewer", pytest.param("operator", marks=pytest.mark.soak), "administrator"])
-@pytest.mark.conformance("AP-03", "MV-11")
 async def test_every_route_refuses_callers_below_its_role(rest: Rest, role: str) -> None:
     granted, needed = Role[role.upper()], {(route.method, route.path): route.role for route in ROUTES}
     needed |= {("GET", path): Role.VIEWER for path in (api.WATCH_EVENTS.path, OPENAPI_PATH, METRICS_PATH)}
@@ -71,14 +70,12 @@ async def test_every_route_refuses_callers_below_its_role(rest: Rest, role: str)
                         assert (answer.status_code, codes(answer)) == (403, {"not_allowed"}), route
 
 
-@pytest.mark.conformance("AP-03")
 def test_viewer_can_change_only_the_own_access() -> None:
     changing = {route.path for route in ROUTES if route.changes and route.role is Role.VIEWER}
     question = "/v1/configuration/compare"  # changes nothing
     assert changing == {"/v1/me/certificate", "/v1/sign-in-link", question}
 
 
-@pytest.mark.conformance("MV-11")
 def test_only_operators_and_administrators_can_move_a_group_or_take_it_offline() -> None:
     roles = {route.path: route.role for route in ROUTES if route.method == "POST"}
     assert roles["/v1/groups/{name}/move"] == roles["/v1/groups/{name}/stop"] == Role.OPERATOR

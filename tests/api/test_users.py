@@ -99,7 +99,6 @@ async def refused_everywhere(network: Network, http: httpx2.AsyncClient) -> None
                 assert answer.status_code == WITHOUT_ROLE.get(route.path, 403), (method, route.path)
 
 
-@pytest.mark.conformance("SL-01")
 async def test_machine_without_a_certificate_is_refused_by_every_route(network: Network) -> None:
     await refused_everywhere(network, network.client(None))
 
@@ -155,7 +154,6 @@ async def test_node_is_refused_by_every_route_as_soon_as_its_record_is_replaced(
     await refused_everywhere(network, network.client(directory, key_names.NODE_CERT_FILE, key_names.NODE_KEY_FILE))
 
 
-@pytest.mark.conformance("SL-06")
 async def test_revoked_user_is_refused_and_an_open_connection_ends(network: Network) -> None:
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
     await issue_client_certificate(network.world, network.root / "bob", "bob", "administrator")

@@ -373,7 +373,7 @@ def test_client_waits_for_all_checks_of_a_node_that_hangs(line: CommandLine) -> 
     async def time_out(request: PreflightRequest) -> None:
         timed_out.append(request)
 
-    line.world.check_node = time_out  # type: ignore[method-assign]
+    line.world.check_node = time_out
     disk = ("--disk", "/dev/disk/by-id/one", "--mount-point", "/srv/data")
     line.run("add", "db", "--postgresql", *disk, "--dry-run")
     assert len(timed_out) > 2

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.control.execution.secret_values import decrypt_secrets
@@ -14,7 +13,6 @@ from quorate.model.cluster.fencing import FenceDevice
 from quorate.wire.backup_archive import read_archive
 
 
-@pytest.mark.conformance("DB-07")
 def test_backup_holds_every_key_of_the_store_at_one_revision(line: CommandLine, tmp_path: Path) -> None:
     line.run("group", "create", "web")
     line.do(line.world.store.commit((), ()))
@@ -30,7 +28,6 @@ def test_backup_holds_every_key_of_the_store_at_one_revision(line: CommandLine, 
     assert "back up cluster alpha" in line.run("history", "list"), "whoever reads everything is in the history"
 
 
-@pytest.mark.conformance("DB-11")
 def test_backup_command_refuses_an_unusable_target_and_a_damaged_file(line: CommandLine, tmp_path: Path) -> None:
     for target in (f"{tmp_path}/none/b.tar", f"{tmp_path}/none/"):
         assert "[backup_directory_missing" in line.run("cluster", "backup", "--to", target, status=2)
@@ -44,7 +41,6 @@ def test_backup_command_refuses_an_unusable_target_and_a_damaged_file(line: Comm
     assert "[backup_damaged" in line.run("cluster", "backup", "--check", str(whole), status=2)
 
 
-@pytest.mark.conformance("DB-09")
 def test_restore_has_a_preview_and_is_refused_while_other_nodes_are_up(line: CommandLine, tmp_path: Path) -> None:
     line.run("group", "create", "web")
     path = str(tmp_path / "b.tar")

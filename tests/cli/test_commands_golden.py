@@ -257,7 +257,6 @@ def test_exit_status_is_130_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) 
     assert CliRunner().invoke(main, ("group", "list")).exit_code == 130
 
 
-@pytest.mark.conformance("QU-15", "QU-16")
 def test_would_hold_command_reports_for_the_nodes_that_are_given(line: CommandLine) -> None:
     """The names once got lost on the way to the daemon, and every response was `kept`."""
     assert line.run("quorum", "show", "--without", "node1") == "without node1 the quorum would be kept\n"
@@ -275,7 +274,6 @@ def test_views_of_a_resource_with_a_checkpoint_can_be_read(line: CommandLine) ->
         json.loads(line.run(*words, "--json"))
 
 
-@pytest.mark.conformance("GR-05")
 def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandLine) -> None:
     make_web(line)
     line.run("group", "start", "web")
@@ -295,7 +293,6 @@ def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandL
     assert not line.world.view.facts
 
 
-@pytest.mark.conformance("GR-05")
 def test_one_destroy_command_stops_an_online_group_and_deletes_it(line: CommandLine) -> None:
     make_web(line)
     line.run("group", "start", "web")

@@ -145,7 +145,7 @@ EVERYDAY = (
     *("group list web", "resource show site", "resource set site restart_threshold=2 --dry-run"),
     *("node show node1", "explain group web", "history list", "incident list"),
 )
-LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions", sysconfig._get_sysconfigdata_name()}  # type: ignore[attr-defined]
+LIBRARIES = {"quorate", "click", "msgspec", "typing_extensions", sysconfig._get_sysconfigdata_name()}
 SLOW = (
     *("asyncio", "concurrent", "hashlib", "importlib.metadata", "logging", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.daemon", "quorate.resources", "quorate.sdk"),

@@ -51,7 +51,6 @@ def test_tokens_are_listed_without_their_secrets(line: CommandLine) -> None:
         assert decode_token(each).secret.hex() not in plain
 
 
-@pytest.mark.conformance("SL-01")
 def test_machine_cannot_join_with_a_revoked_token(line: CommandLine) -> None:
     word = line.run("token", "create", "--quiet").strip()
     (token,) = listed(line)

@@ -31,7 +31,6 @@ def owner(cluster: Cluster) -> str:
     return cluster.groups.show("web").owner
 
 
-@pytest.mark.conformance("AP-01")
 def test_program_reads_the_cluster_through_any_node_by_its_name_or_address(nodes: TwoNodes) -> None:
     for name in ("alpha", f"127.0.0.1:{nodes.proxies[1].port}", ""):
         with open_cluster(name) as cluster:
@@ -52,7 +51,6 @@ def test_program_reads_the_cluster_through_any_node_by_its_name_or_address(nodes
             assert cluster.groups.explain("web").running
 
 
-@pytest.mark.conformance("AP-12")
 def test_program_moves_a_group_and_waits_until_it_runs_on_the_other_node(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         planned = cluster.groups.move("web", to="node2", dry_run=True)
@@ -92,7 +90,6 @@ def test_refused_change_names_every_problem_with_its_remedy(nodes: TwoNodes) -> 
     assert found == [("name_unknown", "did you mean web?"), ("name_unknown", "did you mean node2?")]
 
 
-@pytest.mark.conformance("AP-01")
 def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
     nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -218,7 +215,6 @@ def test_watch_ends_with_its_cluster(nodes: TwoNodes) -> None:
         cluster.groups.list()
 
 
-@pytest.mark.conformance("EV-06")
 def test_watch_ends_if_no_event_comes_in_time(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         assert [event.kind for event in cluster.watch(idle_s=0.1)] == ["reconnected"]
@@ -283,6 +279,6 @@ def test_mistakes_that_type_checkers_miss_are_understood_or_refused(nodes: TwoNo
         cluster.groups.create("more", preferred="node2")
         assert cluster.groups.show("more").preferred_owners == ("node2",)
         with pytest.raises(TypeError, match="unitt"):
-            cluster.add("x", unitt="a")  # type: ignore[call-arg]
+            cluster.add("x", unitt="a")
         with pytest.raises(Refused, match="group_asigned"):
             list(cluster.watch(kinds=["group_asigned"], idle_s=0.1))

@@ -6,20 +6,16 @@ import inspect
 import tarfile
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Final, assert_type
+from typing import Any, Final
 
 import msgspec
 import pytest
 from client_methods import methods_of
 from in_memory.two_nodes import TwoNodes
 
-from quorate.client import AsyncCluster, AsyncPendingChange, ChangeFailed, Cluster, PendingChange, Refused, open_cluster
+from quorate.client import ChangeFailed, Refused, open_cluster
 from quorate.model.base import Value
 from quorate.schema import api
-from quorate.schema.changes import ChangeResponse
-from quorate.schema.events import Event
-from quorate.schema.groups import MoveRequest, NewGroup
-from quorate.schema.objects import GroupView
 
 TESTED_ALONE: Final = {"add", "backup", "restore", "support_bundle", "upgrade", "call", "change", "watch", "close"}
 NOT_UNDERSTOOD: Final = ("route_", "parameter_", "field_", "body_")
@@ -152,20 +148,3 @@ async def test_program_with_asyncio_upgrades_the_nodes_and_writes_a_support_bund
     assert installed == order == ["node2", "node1"]
     with tarfile.open(tmp_path / "bundle.tar.gz") as bundle:
         assert "bundle/cluster/quorum.json" in bundle.getnames()
-
-
-async def types_that_mypy_checks(blocking: Cluster, with_asyncio: AsyncCluster) -> None:
-    """This function never runs. mypy fails if a type is lost, and also if an expected error is missing."""
-    assert_type(blocking.groups.show("web"), GroupView)
-    assert_type(await with_asyncio.groups.show("web"), GroupView)
-    assert_type(blocking.groups.move("web", to="n2"), PendingChange)
-    assert_type(await with_asyncio.groups.move("web", to="n2"), AsyncPendingChange)
-    assert_type(await (await with_asyncio.groups.stop("web")).wait(), ChangeResponse)
-    assert_type(next(blocking.watch()), Event)
-    assert_type(await anext(with_asyncio.watch()), Event)
-    assert_type(blocking.call(api.SHOW_GROUP("web")), GroupView)
-    blocking.groups.move("web", to=2)  # type: ignore[arg-type]
-    api.MOVE_GROUP("web")  # type: ignore[call-arg]
-    api.MOVE_GROUP("web", body=NewGroup(name="web"))  # type: ignore[arg-type]
-    api.MOVE_GROUP("web", body=MoveRequest(), ignore_locked="yes")  # type: ignore[arg-type]
-    blocking.change(api.SHOW_GROUP("web"))  # type: ignore[arg-type]

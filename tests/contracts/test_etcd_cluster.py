@@ -82,7 +82,6 @@ async def watched_keys(store: EtcdStore, prefix: str, after_revision: int, last:
     return seen
 
 
-@pytest.mark.conformance("DB-02", "DB-06", "QU-01")
 async def test_acknowledged_writes_survive_crashes_and_watches_miss_nothing(three: EtcdMembers) -> None:
     keys = [f"/k/{number:02}" for number in range(60)]
     leader = three.leader()
@@ -153,7 +152,6 @@ async def test_writes_use_another_member_after_a_write_without_a_response(three:
         three.resume(own)
 
 
-@pytest.mark.conformance("DB-03", "QU-01")
 async def test_store_without_a_majority_refuses_reads_and_writes(three: EtcdMembers) -> None:
     survivor = three.leader()
     for name in [name for name in three.names if name != survivor]:

@@ -170,7 +170,6 @@ async def test_strange_directory_on_the_share_does_not_hide_the_record(tmp_path:
     assert await way.read() == record(1, WITNESS_ALLOWS_EITHER_NODE)
 
 
-@pytest.mark.conformance("RT-21")
 async def test_missing_directory_or_a_file_is_refused_as_a_light_witness(tmp_path: Path) -> None:
     assert [p.code for p in await FileShareWitness(tmp_path / "nowhere", "c-1", timeout_s=120.0).check()] == [
         "witness_share_missing"

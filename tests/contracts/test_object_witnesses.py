@@ -185,7 +185,6 @@ async def test_request_to_an_unresponsive_object_store_times_out(
         await runs_out_of_time(witness.read(), proxy)
 
 
-@pytest.mark.conformance("QU-30")
 async def test_access_key_can_be_replaced_while_the_light_witness_is_in_use(
     servers: ObjectServers, credentials: Path, prefix: str
 ) -> None:

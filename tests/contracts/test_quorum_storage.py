@@ -442,7 +442,6 @@ async def test_storage_whose_directory_is_missing_is_reported_as_lost(tmp_path: 
     await control.give_up()
 
 
-@pytest.mark.conformance("QU-08")
 @pytest.mark.parametrize("kind", ["cifs", "nfs", "fuse.sshfs"])
 async def test_storage_without_locks_is_refused(tmp_path: Path, kind: str) -> None:
     way = DirectoryStorage(tmp_path, timeout_s=20.0, find_mount=lambda path: Mount(path, kind, "server"))
@@ -571,7 +570,7 @@ async def test_holder_of_a_multipath_disk_keeps_its_heartbeat_while_a_write_wait
     storage = BlockDeviceStorage(lambda: disk, medium, timeout_s=4.0)
     control = await storage.claim(CLUSTER, 1, unchanged_claim=None, newest=NOTHING)
     write = medium.write_progress
-    medium.write_progress = lambda block: write(block) if path_failed_over.wait() else None  # type: ignore[method-assign]
+    medium.write_progress = lambda block: write(block) if path_failed_over.wait() else None
     disk.paths[0].is_plugged, seen = False, set()
     try:
         for _ in range(3):

@@ -39,7 +39,7 @@ async def call(agent: str, parameters: dict[str, str], action: str, **secrets: s
 
 async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTestResult:
     """Create a device with fence_dummy, and return the result of `quorate fence test`."""
-    world.agents = AGENTS  # type: ignore[assignment]
+    world.agents = AGENTS
     device = NewFenceDevice(
         name="device", plugs=plugs, parameters=parameters, properties={"agent": "fence_dummy", "timeout_s": TIMEOUT_S}
     )

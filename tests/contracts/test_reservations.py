@@ -156,7 +156,7 @@ def test_path_that_returns_gets_the_new_key_without_a_pause_in_its_use(target: T
     disk.paths[failed].is_plugged = False
     SharedDisk(disk, 4).renew(first, first + 1)
     disk.paths[failed].is_plugged = True
-    disk.paths[failed].disable = lambda: pytest.fail("it may be the only path")  # type: ignore[method-assign]
+    disk.paths[failed].disable = lambda: pytest.fail("it may be the only path")
     SharedDisk(disk, 4).renew(first + 1, first + 2)
     assert SharedDisk(disk).keys() == (first + 2, first + 2)
 

@@ -176,7 +176,6 @@ async def test_deleted_key_that_is_written_again_gets_a_new_creation_revision(wo
     assert (item.create_revision, item.mod_revision, item.value) == (revision, revision, b"")
 
 
-@pytest.mark.conformance("DB-04")
 async def test_commit_writes_nothing_unless_all_its_guards_are_met(world: World, prefix: str) -> None:
     revision = await put(world.store, prefix + "a", b"1")
     held: list[Guard] = [KeyAbsent(prefix + "b"), KeyUnchanged(prefix + "a", revision), ValueEquals(prefix + "a", b"1")]

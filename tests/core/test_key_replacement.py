@@ -79,5 +79,5 @@ def test_key_replacement_continues_only_when_all_nodes_that_are_up_took_the_step
 
 @pytest.mark.parametrize(("number", "step", "taken"), [(2, "accept", False), (2, "send", True), (3, "accept", True)])
 def test_later_key_replacement_counts_for_every_step_of_a_previous_one(number: int, step: str, taken: bool) -> None:
-    status = KeyRotationProgress(number=number, step=step)  # type: ignore[arg-type]
+    status = KeyRotationProgress(number=number, step=step)
     assert status.has_completed(KeyRotation(number=2, step="send")) is taken

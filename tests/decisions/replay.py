@@ -3,7 +3,6 @@
 The directory of a transcript names its stage. A transcript has these lines:
 
     # words for people
-    covers FR-07 DP-10        behaviours of the conformance checklist that this transcript tests
     given <what>              sent to the stage; usually without an outcome
     when <what>               sent to the stage
     then <outcome>            one outcome a line; --rewrite-decisions writes them, and people review the difference
@@ -70,11 +69,6 @@ class Stage:
         raise BadTranscript(f"nobody understands {what!r}; there is:\n  {known}")
 
 
-def covered(text: str) -> tuple[str, ...]:
-    """Return the behaviours of the checklist that the transcript names."""
-    return tuple(word for line in text.splitlines() if line.startswith("covers ") for word in line.split()[1:])
-
-
 def replay(text: str, stage: Stage) -> str:
     """Return the transcript with its present outcomes."""
     written: list[str] = []
@@ -89,8 +83,8 @@ def replay(text: str, stage: Stage) -> str:
                 except BadTranscript as fault:
                     raise BadTranscript(f"line {number}: {fault}") from None
                 written += [line, *(f"  | {one}".rstrip() if head == "$" else f"then {one}" for one in outcomes)]
-            case "#" | "covers" | "":
+            case "#" | "":
                 written.append(line)
             case _:
-                raise BadTranscript(f"line {number}: {line!r} is neither given, when, then, covers nor a comment")
+                raise BadTranscript(f"line {number}: {line!r} is neither given, when, then nor a comment")
     return "\n".join(written) + "\n"

@@ -97,7 +97,7 @@ class ResourceStage(Stage):
     # ---------------------------------------------------------------- when
 
     def all_wanted(self, state: str) -> Iterable[str]:
-        """If an administrator brings the group online, its counts are cleared too (behaviours 03 §7.3)."""
+        """If an administrator brings the group online, its counts are cleared too."""
         clear = self.intent.clear_failures + (state == "online" and self.status is not None)
         self.intent = replace(self.intent, persistent_state=state == "online", own_states={}, clear_failures=clear)
         return self.settle()
@@ -115,7 +115,7 @@ class ResourceStage(Stage):
 
     def becomes(self, name: str, state: str) -> Iterable[str]:
         """The result of a slow start or stop."""
-        self.run.record_state(name, state.replace(" ", "_"), "")  # type: ignore[arg-type]
+        self.run.record_state(name, state.replace(" ", "_"), "")
         return self.settle()
 
     def host_ends(self, name: str) -> Iterable[str]:

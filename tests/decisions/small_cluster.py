@@ -120,7 +120,7 @@ class SmallCluster:
     def _member(self, node: int, state: str, proof: str = "") -> None:
         incarnation, known = self.incarnation(node), self.view.authority.members.get(node)
         at_s = known.record.at_s if known is not None and known.record.state == state == "down" else self.wall_s()
-        record = MemberRecord(node=node, state=state, incarnation=incarnation, proof=proof, at_s=at_s)  # type: ignore[arg-type]
+        record = MemberRecord(node=node, state=state, incarnation=incarnation, proof=proof, at_s=at_s)
         self.put(keys.member_key(node), record)
 
     def _lead(self) -> None:

@@ -9,7 +9,7 @@ import pytest
 from decisions.group_stage import GroupStage
 from decisions.handler_stage import HandlerStage
 from decisions.reader_stage import ReaderStage
-from decisions.replay import DIRECTORY, BadTranscript, Stage, covered, replay
+from decisions.replay import DIRECTORY, BadTranscript, Stage, replay
 from decisions.resource_stage import ResourceStage
 
 STAGES: dict[str, type[Stage]] = {
@@ -22,12 +22,7 @@ STAGES: dict[str, type[Stage]] = {
 
 
 def _transcripts() -> list[object]:
-    return [
-        pytest.param(
-            path, id=f"{path.parent.name}/{path.stem}", marks=pytest.mark.conformance(*covered(path.read_text()))
-        )
-        for path in sorted(DIRECTORY.glob("*/*.txt"))
-    ]
+    return [pytest.param(path, id=f"{path.parent.name}/{path.stem}") for path in sorted(DIRECTORY.glob("*/*.txt"))]
 
 
 @pytest.mark.parametrize("path", _transcripts())

@@ -50,9 +50,9 @@ def reports_without_end(of: Faulty) -> None:
 
 
 def reports_numbers(of: Faulty) -> None:
-    of.context.log(5)  # type: ignore[arg-type]
-    of.context.report_progress(5)  # type: ignore[arg-type]
-    of.context.lock(5)  # type: ignore[arg-type]
+    of.context.log(5)
+    of.context.report_progress(5)
+    of.context.lock(5)
 
 
 def changes_directory(_: Faulty) -> None:

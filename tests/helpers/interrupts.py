@@ -11,7 +11,7 @@ from typing import Final
 
 import pytest
 from execnet import Channel
-from xdist.workermanage import WorkerController  # type: ignore[import-untyped]
+from xdist.workermanage import WorkerController
 
 TEARDOWN_TIMEOUT_S: Final = 300.0
 """Copying the logs can take a minute for each virtual machine."""

@@ -105,7 +105,7 @@ def virtual_time() -> Iterator[None]:
     The clock does not wait for threads or other processes, so their timeouts can expire immediately.
     """
     loop = asyncio.get_running_loop()
-    selector: BaseSelector = loop._selector  # type: ignore[attr-defined]
+    selector: BaseSelector = loop._selector
     select, clock = selector.select, _clock_of(loop)
 
     def select_or_leap(timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
@@ -134,4 +134,4 @@ async def in_virtual_time() -> AsyncIterator[None]:
 
 def pytest_configure() -> None:
     """Give the clock to every event loop of this process."""
-    asyncio.BaseEventLoop.time = lambda self: _clock_of(self).now_s()  # type: ignore[method-assign]
+    asyncio.BaseEventLoop.time = lambda self: _clock_of(self).now_s()

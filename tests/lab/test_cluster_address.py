@@ -34,7 +34,6 @@ def cluster(three_machines: Cluster) -> Cluster:
     return three_machines
 
 
-@pytest.mark.conformance("AP-02")
 def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster: Cluster, tmp_path: Path) -> None:
     profiles = tmp_path / "quorate/profiles"
     profiles.mkdir(parents=True)

@@ -105,7 +105,7 @@ def test_replica_is_restarted_rebuilt_and_made_primary(lab: Lab, page: Page) -> 
         before = postmaster()
         page.goto("/groups/db")
         act(page, f"{verb}: node3", typed_name)
-        until("another server runs", lambda before=before: postmaster() not in {before, ""}, TIMEOUT_S)  # type: ignore[misc]
+        until("another server runs", lambda before=before: postmaster() not in {before, ""}, TIMEOUT_S)
         wait_for_replicas(lab)
     assert shown(lab, "group", "show", "db")["owner"] == owner
     page.goto("/groups/db")

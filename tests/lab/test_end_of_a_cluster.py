@@ -33,7 +33,6 @@ def values(lab: Lab) -> list[int]:
     return [json.loads(quorate_output(lab, number, "node", "state", "--json"))["value"] for number in (1, 2)]
 
 
-@pytest.mark.conformance("CF-15")
 def test_machine_of_a_running_node_reports_its_state_and_cannot_be_cleaned_up(lab: Lab) -> None:
     assert values(lab) == [19, 19]
     assert "running" in quorate_output(lab, 2, "node", "state")
@@ -59,7 +58,6 @@ def test_cluster_and_node_can_be_renamed_while_groups_run(lab: Lab) -> None:
     until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, TIMEOUT_S)
 
 
-@pytest.mark.conformance("CF-16", "CF-15")
 def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab: Lab) -> None:
     quorate_output(lab, 2, "cluster", "stop", "--wait")
     until("both have ended", lambda: values(lab) == [3, 3], TIMEOUT_S)
@@ -76,7 +74,6 @@ def test_cluster_stop_ends_every_node_and_groups_return_after_the_next_start(lab
     until("both nodes are up", lambda: node_states(lab) == {"node1": "up", "annex": "up"}, TIMEOUT_S)
 
 
-@pytest.mark.conformance("CF-14", "CF-15")
 def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> None:
     assert "destruction_not_confirmed" in quorate(lab, 1, "cluster", "destroy").stderr
     assert node_states(lab) == {"node1": "up", "annex": "up"}
@@ -88,7 +85,6 @@ def test_cluster_destroy_leaves_every_machine_without_a_cluster(lab: Lab) -> Non
     assert str(kept.parent) in quorate_output(lab, 2, "node", "state")
 
 
-@pytest.mark.conformance("CF-19")
 def test_cleanup_turns_a_stopped_node_into_a_machine_without_a_cluster(lab: Lab) -> None:
     address = f"a={lab.machine(1).loopback_address}/8"
     quorate_output(lab, 1, "cluster", "create", "new", "--node-name", "n1", "--no-fabric", "--network", address)

@@ -113,7 +113,6 @@ def kept(lab: Lab, number: int) -> list[str]:
     return sorted(path.name for path in (root(lab, number) / "var/lib").iterdir())
 
 
-@pytest.mark.conformance("ND-13", "ND-16", "CF-18")
 def test_evicted_node_that_is_up_moves_its_groups_away_and_leaves_the_cluster(lab: Lab) -> None:
     quorate_output(lab, 1, "group", "create", "app", "--preferred", "node3,node2")
     quorate_output(
@@ -191,7 +190,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     for number in (1, 2):
         until(
             "its certificates open nothing",
-            lambda n=number: opens_database(lab, n, *forged) == [False] * 2,  # type: ignore[misc]
+            lambda n=number: opens_database(lab, n, *forged) == [False] * 2,
             TIMEOUT_S,
         )
     status = json.loads(quorate_output(lab, 1, "status", "--json"))
@@ -207,7 +206,6 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("ND-17")
 def test_coordinator_can_be_evicted_but_the_last_node_cannot(lab: Lab) -> None:
     without_node3(lab)
     run_program(lab, "kept", "/bin/sleep 86393.5", "--preferred", "node1", resource="kept")

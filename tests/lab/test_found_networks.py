@@ -66,7 +66,6 @@ def add_ipv6_network(cluster: Cluster) -> None:
     cluster.scenario.wait_until("it is found", lambda: "network_1" in networks(cluster, "node3"))
 
 
-@pytest.mark.conformance("NW-01")
 def test_new_network_with_only_ipv6_is_found_while_the_cluster_runs(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = boot_time_s()
@@ -85,7 +84,6 @@ def measured(cluster: Cluster, network: str) -> int:
     return len([path for path in paths if path["network"] == network and path["heard"] and path["round_trip_us"] > 0])
 
 
-@pytest.mark.conformance("NW-05")
 @pytest.mark.soak
 def test_cluster_that_uses_only_an_ipv6_network_runs_and_fails_over(cluster: Cluster) -> None:
     with under_watch(cluster):
@@ -133,7 +131,6 @@ def interface(cluster: Cluster, network: str, node: str) -> tuple[str, bool]:
     return next((entry["state"], entry["has_link"]) for entry in found if entry["node"] == node)
 
 
-@pytest.mark.conformance("MB-10", "MB-11")
 @pytest.mark.parametrize(
     "ends",
     [

@@ -95,7 +95,6 @@ def test_group_starts_on_its_preferred_node_and_moves_on_request(lab: Lab) -> No
     quorate_output(lab, 2, "group", "move", "app", "--to", "node1", "--wait")
 
 
-@pytest.mark.conformance("GR-01")
 def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
     def new() -> dict[str, object]:
         return dict(json.loads(quorate_output(lab, 1, "group", "show", "new", "--json")))
@@ -119,7 +118,6 @@ def test_daemon_and_etcd_have_more_cpu_priority_than_resources(lab: Lab) -> None
     assert list(map(priority_of, sleepers(lab, 1))) == [(0, 0)]
 
 
-@pytest.mark.conformance("PP-07")
 def test_changed_command_line_takes_effect_when_the_resource_is_restarted(lab: Lab) -> None:
     other = SLEEPER.replace(".5", ".75")
     told = quorate(lab, 1, "resource", "set", "sleeper", "--set", f"command_line={other}")
@@ -137,7 +135,6 @@ def test_changed_command_line_takes_effect_when_the_resource_is_restarted(lab: L
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("RS-13", "RM-01", "RM-04")
 def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) -> None:
     def own_hosts() -> list[int]:
         return [
@@ -173,7 +170,6 @@ def test_resource_with_its_own_host_restarts_when_that_host_is_killed(lab: Lab) 
 
 
 @variant
-@pytest.mark.conformance("RM-05")
 def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab) -> None:
     def state(group: str) -> str:
         return str(json.loads(quorate_output(lab, 1, "group", "show", group, "--json"))["state"])
@@ -190,7 +186,6 @@ def test_resource_that_blocks_its_host_fails_and_other_groups_run_again(lab: Lab
 
 
 @variant
-@pytest.mark.conformance("SP-04", "SP-06")
 def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab) -> None:
     def flags() -> dict[str, str]:
         shown = json.loads(quorate_output(lab, 2, "resource", "show", "sleeper", "--json"))
@@ -217,7 +212,6 @@ def test_resource_in_maintenance_stays_online_although_its_program_ends(lab: Lab
 
 
 @variant
-@pytest.mark.conformance("RS-08", "RS-11", "RS-12", "DP-18", "RM-16")
 def test_resource_type_is_told_of_renames_dependencies_moves_and_deletion(lab: Lab, tmp_path: Path) -> None:
     heard = tmp_path / "heard"
     for name in ("one", "two"):
@@ -332,7 +326,6 @@ def without_helper(lab: Lab) -> Lab:
     return lab
 
 
-@pytest.mark.conformance("ST-08", "PP-11", "ST-07", "ST-09")
 @pytest.mark.parametrize(
     "cleanly",
     [pytest.param(True, marks=pytest.mark.soak, id="one leaves first"), pytest.param(False, id="all at once")],

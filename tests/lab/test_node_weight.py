@@ -15,7 +15,6 @@ TIMEOUT_S = 60.0
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("QU-17")
 def test_node_with_weight_0_has_no_vote_but_runs_groups(three_nodes: Lab) -> None:
     lab = three_nodes
     quorate_output(lab, 1, "node", "set", "node3", "weight=0", "--wait")

@@ -78,7 +78,6 @@ def silence_limits(lab: Lab) -> dict[tuple[str, str], tuple[str, int]]:
     return {(p["hearer"], p["sender"]): (p["distance"], p["silence_limit_ms"]) for p in paths if p["heard"]}
 
 
-@pytest.mark.conformance("MB-02")
 def test_each_pair_of_nodes_has_the_heartbeat_settings_of_its_subnets_and_sites(lab: Lab) -> None:
     apart = ["node1 - node3", "node2 - node3"]
     assert paces(lab)["cross_subnet"] == (50, 150, apart), "not set: as within a subnet"

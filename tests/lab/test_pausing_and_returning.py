@@ -42,7 +42,6 @@ def restart(lab: Lab, number: int) -> None:
     lab.bootstrap(lambda _: None, CLI_ARGV).run(lab.machine(number))
 
 
-@pytest.mark.conformance("ND-01", "ND-04", "ND-05", "ND-06")
 def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(lab: Lab) -> None:
     assert group(lab, 1) == ("online", "node2")
     quorate_output(lab, 1, "node", "pause", "node2")
@@ -69,7 +68,6 @@ def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(l
     quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
 
 
-@pytest.mark.conformance("CF-07", "QU-02")
 def test_without_a_majority_a_node_stops_its_groups_and_keeps_trying(lab: Lab) -> None:
     assert len(sleepers(lab, 2, SLEEPER)) == 1
     lab.power_off(1)

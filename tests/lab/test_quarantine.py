@@ -35,7 +35,6 @@ def fail(lab: Lab, number: int) -> None:
     lab.power_on(number, CLI_ARGV)
 
 
-@pytest.mark.conformance("CF-01", "ND-19", "ND-20")
 def test_node_that_fails_too_often_is_quarantined_until_an_operator_clears_it(lab: Lab) -> None:
     before = shown(lab, "status")
     fail(lab, 3)

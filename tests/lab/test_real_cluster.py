@@ -63,7 +63,6 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
     assert began_s + timings.declaration_wait_s < decided_s < is_off_s + timings.takeover_bound_s + timings.lease_s
 
 
-@pytest.mark.conformance("FO-01", "MB-13", "FB-03", "RT-06")
 @pytest.mark.shows("promise 4", "promise 5", "node_majority")
 def test_group_fails_over_when_its_node_loses_power_and_returns_with_it(cluster: Cluster) -> None:
     with under_watch(cluster):
@@ -113,7 +112,6 @@ def validate(cluster: Cluster) -> list[float]:
     return [machine.facts.sync_ms if machine.facts else -1 for machine in report.machines]
 
 
-@pytest.mark.conformance("VA-03")
 def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = boot_time_s()
@@ -198,7 +196,6 @@ def test_clients_notice_nothing_when_the_coordinator_fails_on_another_node(
             cluster.lab.unfreeze(coordinator)
 
 
-@pytest.mark.conformance("MB-05", "FO-01", "MB-13")
 def test_group_stops_and_fails_over_when_sentinel_daemon_and_host_are_killed(cluster: Cluster) -> None:
     with under_watch(cluster):
         began_s = cluster.lab.kill(PREFERRED_NODE, ["sentinel", "daemon", "host"])
@@ -210,7 +207,6 @@ def test_group_stops_and_fails_over_when_sentinel_daemon_and_host_are_killed(clu
         cluster.until_state(PREFERRED_NODE, "up", taker)
 
 
-@pytest.mark.conformance("MB-09", "MB-10")
 @pytest.mark.shows("promise 1")
 def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: Cluster) -> None:
     with under_watch(cluster):
@@ -229,7 +225,6 @@ def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: C
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("MB-04", "MB-09", "MB-10")
 def test_owner_that_only_clients_can_reach_stops_its_group_before_failover(cluster: Cluster) -> None:
     """The owner is the coordinator. Clients reach all nodes, and would see two owners."""
     with under_watch(cluster):
@@ -253,7 +248,6 @@ def networks(cluster: Cluster, asked: str) -> dict[str, str]:
     return {network["name"]: network["state"] for network in listed}
 
 
-@pytest.mark.conformance("MB-03", "NW-08")
 @pytest.mark.shows("promise 3")
 def test_loss_of_one_network_changes_no_node_state_and_no_client_notices_it(cluster: Cluster) -> None:
     with under_watch(cluster):
@@ -272,7 +266,6 @@ def test_loss_of_one_network_changes_no_node_state_and_no_client_notices_it(clus
         assert cluster.owners_since(began_s) == []
 
 
-@pytest.mark.conformance("MB-13")
 def test_frozen_owner_ends_its_old_group_processes_when_it_runs_again(cluster: Cluster) -> None:
     machine = cluster.lab.machine(PREFERRED_NODE)
     with under_watch(cluster):

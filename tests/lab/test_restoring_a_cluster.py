@@ -51,7 +51,6 @@ def entries(path: Path) -> dict[str, str]:
     return {entry["key"]: entry["value"] for entry in kept if entry["key"].startswith(("spec/", "name/"))}
 
 
-@pytest.mark.conformance("DB-07", "DB-09", "DB-10")
 def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: Lab, tmp_path: Path) -> None:
     before = tmp_path / "before.tar"
     quorate_output(lab, 3, "cluster", "backup", "--to", str(before))
@@ -65,7 +64,7 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
     assert "removed  group     later" in seen
     quorate_output(lab, 2, "cluster", "restore", str(before), "--force", "--reason", "mistake")
     for number in (1, 2, 3):
-        until("the node has it", lambda number=number: groups(lab, number) == {"app": "offline"}, TIMEOUT_S)  # type: ignore[misc]
+        until("the node has it", lambda number=number: groups(lab, number) == {"app": "offline"}, TIMEOUT_S)
         after = tmp_path / f"after{number}.tar"
         quorate_output(lab, number, "cluster", "backup", "--to", str(after))
         assert entries(after) == entries(before)
@@ -75,7 +74,6 @@ def test_after_an_authoritative_restore_every_node_has_the_restored_data(lab: La
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("DB-08")
 def test_node_whose_files_were_replaced_by_old_ones_gets_the_current_data(lab: Lab, tmp_path: Path) -> None:
     stop(lab, 3)
     state = next((lab.directory / "node3").rglob("identity.json")).parent
@@ -122,7 +120,6 @@ def test_scheduled_backup_is_made_and_a_stopped_node_can_show_its_last_data(lab:
     until("the node is back", lambda: node_states(lab) == UP, TIMEOUT_S)
 
 
-@pytest.mark.conformance("CK-01", "CK-02", "CK-03", "CK-06")
 def test_checkpoint_files_are_restored_before_the_resource_starts(lab: Lab, tmp_path: Path) -> None:
     """The program copies the file when it starts. The copy shows which content was restored before the start."""
     state, found = tmp_path / "state", tmp_path / "found"
@@ -170,7 +167,6 @@ def test_corrupt_etcd_member_is_rebuilt_without_a_command(lab: Lab) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("DB-02", "DB-03", "DB-06", "QU-01", "AP-01")
 def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     lab: Lab,
 ) -> None:
@@ -185,7 +181,7 @@ def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     with ThreadPoolExecutor(3) as writers:
         written = {name for made in writers.map(write, (1, 2, 3)) for name in made}
     for number in (1, 2, 3):
-        until("the node has all", lambda n=number: written <= set(groups(lab, n)), TIMEOUT_S)  # type: ignore[misc]
+        until("the node has all", lambda n=number: written <= set(groups(lab, n)), TIMEOUT_S)
     one, two, three = (read_member(lab, number, ("spec/", "name/", "audit/", "past/")) for number in (1, 2, 3))
     assert one == two == three
     assert sum(key.startswith("spec/group/") for key in one) == len(groups(lab, 1))
@@ -201,7 +197,7 @@ def test_acknowledged_changes_reach_every_node_and_need_a_majority(
     lab.power_on(3, CLI_ARGV)
     until("all nodes are back", lambda: node_states(lab) == UP, TIMEOUT_S)
     for number in (1, 2, 3):
-        until("the node has all", lambda n=number: written | {"after"} <= set(groups(lab, n)), TIMEOUT_S)  # type: ignore[misc]
+        until("the node has all", lambda n=number: written | {"after"} <= set(groups(lab, n)), TIMEOUT_S)
 
 
 def saved_at(lab: Lab) -> str:

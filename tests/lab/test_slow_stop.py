@@ -1,4 +1,4 @@
-"""A node that is being stopped waits for its resources no longer than its shutdown limit (behaviours 02 §7.4)."""
+"""A node that is being stopped waits for its resources no longer than its shutdown limit."""
 
 from __future__ import annotations
 
@@ -43,7 +43,6 @@ def lab() -> Iterator[Lab]:
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("ND-12")
 def test_node_ends_after_its_shutdown_limit_if_a_resource_does_not_stop(lab: Lab) -> None:
     obstacle = lab.directory / "obstacle"
     quorate_output(lab, 1, "group", "create", "app", "--preferred", "node2,node1")

@@ -60,7 +60,6 @@ def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.conformance("VA-02")
 def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(LAB_DIRECTORY_ENV_VAR, str(tmp_path / "lab"))
     try:

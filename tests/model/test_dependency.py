@@ -36,7 +36,6 @@ def test_formatted_dependency_is_parsed_to_the_same_expression(expression: Depen
         ("[IP Address and more]", (("IP Address and more",),)),
     ],
 )
-@pytest.mark.conformance("DP-07")
 def test_dependency_can_combine_alternatives_with_and(text: str, expected: DependencyExpression) -> None:
     assert parse_dependency(text) == (expected, ())
 
@@ -60,7 +59,6 @@ def test_dependency_can_combine_alternatives_with_and(text: str, expected: Depen
         ("[a] and ()", ["a name is expected at character 10 of the dependency, not ')'"]),
     ],
 )
-@pytest.mark.conformance("DP-07")
 def test_invalid_dependency_is_refused_with_the_position_of_each_error(text: str, words: list[str]) -> None:
     expression, problems = parse_dependency(text)
     told = "; ".join(problem.what for problem in problems)

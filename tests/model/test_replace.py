@@ -1,4 +1,4 @@
-"""mypy checks the calls of `replace`. If it stops, it reports the `type: ignore` comments below as unused."""
+"""`replace` copies structs and dataclasses."""
 
 from __future__ import annotations
 
@@ -11,13 +11,9 @@ from quorate.sdk.facilities import Program
 CLUSTER = ClusterSpec(name="old", id="1")
 
 
-def test_unknown_field_is_refused_by_mypy_and_at_run_time() -> None:
+def test_unknown_field_is_refused() -> None:
     with pytest.raises(TypeError, match="nmae"):
-        replace(CLUSTER, nmae="new")  # type: ignore[call-arg]
-
-
-def test_value_of_a_wrong_type_is_refused_only_by_mypy() -> None:
-    assert replace(CLUSTER, name=1) != CLUSTER  # type: ignore[arg-type]
+        replace(CLUSTER, nmae="new")
 
 
 def test_structs_and_dataclasses_are_copied_because_mypy_accepts_both() -> None:

@@ -187,7 +187,6 @@ def test_resource_is_refused_if_none_of_its_alternative_properties_is_given(
     assert all("bits or mask" in problem.remedy for problem in problems)
 
 
-@pytest.mark.conformance("RT-03")
 @pytest.mark.parametrize("address", ["255.255.255.255", "0.0.0.0", "224.0.0.1", "ff02::1", "192.0.2"])
 def test_an_address_that_no_interface_can_have_is_refused(address: str) -> None:
     found = check_properties(ip_address.MANIFEST, {"address": address, "prefix_length": 24})

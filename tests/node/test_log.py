@@ -57,7 +57,6 @@ def write_each(log: DaemonLog) -> None:
     log.error("e")
 
 
-@pytest.mark.conformance("SL-04")
 def test_level_of_the_cluster_changes_the_amount_of_log_lines(capsys: pytest.CaptureFixture[str]) -> None:
     log, amounts = DaemonLog(), list[int]()
     for level in range(6):

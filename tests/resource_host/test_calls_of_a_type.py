@@ -106,7 +106,6 @@ class Watcher:
         self.instance.control(1, verb, body, answer)
 
 
-@pytest.mark.conformance("RM-08")
 async def test_only_one_call_of_a_resource_type_runs_at_a_time() -> None:
     watcher = Watcher()
     for _ in range(3):
@@ -123,7 +122,6 @@ async def test_only_one_call_of_a_resource_type_runs_at_a_time() -> None:
     assert Watched.together == []
 
 
-@pytest.mark.conformance("RM-09")
 @pytest.mark.parametrize("call", ["online", "offline", "looks_alive", "is_alive", "control"])
 async def test_terminate_starts_although_another_call_has_not_returned(call: str) -> None:
     watcher = Watcher(stays=call)
@@ -145,7 +143,6 @@ async def test_terminate_starts_although_another_call_has_not_returned(call: str
     await watcher.resource_host.until_state(ReportedState.OFFLINE)
 
 
-@pytest.mark.conformance("RM-16")
 async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None:
     watcher = Watcher()
     watcher.control("say", "x" * 501)

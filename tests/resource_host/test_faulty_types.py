@@ -92,7 +92,7 @@ def test_fault_in_a_type_has_a_defined_outcome_and_affects_no_other_resource(
             case _:
                 return False
 
-    service.send(Open(resource, "faulty_type:Faulty", "faulty", {"fault": fault}, **TIMES), Online(resource, 1))  # type: ignore[arg-type]
+    service.send(Open(resource, "faulty_type:Faulty", "faulty", {"fault": fault}, **TIMES), Online(resource, 1))
     if outcome == "offline":
         service.state(ReportedState.ONLINE, resource)
         service.send(Offline(resource, 1))

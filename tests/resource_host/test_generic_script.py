@@ -38,7 +38,6 @@ async def test_script_is_stopped_before_its_start_unless_the_last_stop_succeeded
     ]
 
 
-@pytest.mark.conformance("RT-20")
 @pytest.mark.parametrize(("exit_code", "problem"), [(1, ResourceFailed), (5, CannotComeOnlineHere)])
 async def test_failed_start_of_a_script_says_if_another_attempt_can_succeed(
     exit_code: int, problem: type[Exception]
@@ -48,7 +47,6 @@ async def test_failed_start_of_a_script_says_if_another_attempt_can_succeed(
     assert f"exited with code {exit_code} when it was called with start" in str(outcome.problem)
 
 
-@pytest.mark.conformance("RT-20", "FR-19")
 @pytest.mark.parametrize(("good_calls", "action"), [(1, "start"), (3, "status")], ids=["start", "health check"])
 async def test_failure_of_a_script_is_logged_with_its_exit_code(good_calls: int, action: str) -> None:
     """To come online, the script is called with `stop`, `start` and `status`."""
@@ -62,7 +60,6 @@ async def test_failure_of_a_script_is_logged_with_its_exit_code(good_calls: int,
     assert any(f"exited with code 9 when it was called with {action}" in text for _, text in host.logged)
 
 
-@pytest.mark.conformance("RT-20")
 async def test_service_without_processes_is_online_and_not_suspected() -> None:
     outcome = await run_calls(GenericScript, SCRIPT, World(answer_call=lambda *_: (0, False)), "online", "is_alive")
     assert (outcome.answer, outcome.suspicions) == (True, ())

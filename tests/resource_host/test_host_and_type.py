@@ -83,7 +83,6 @@ def test_type_hears_of_a_deletion_although_its_host_is_stopped_immediately(host:
 
 
 @pytest.mark.root
-@pytest.mark.conformance("RS-08", "RS-11", "RS-12", "DP-18")
 def test_type_is_notified_of_a_new_name_group_or_dependency_and_of_its_deletion(host: HostUnderTest) -> None:
     service = host.connect()
     first = open_misbehaving("HearsEverything", group_id="g", group="web", depends_on={"1": "disk"})
@@ -112,7 +111,6 @@ def test_type_is_notified_of_a_new_name_group_or_dependency_and_of_its_deletion(
 
 
 @pytest.mark.root
-@pytest.mark.conformance("FR-04", "FR-05")
 def test_type_that_watches_itself_gets_only_the_thorough_checks_that_it_requests(host: HostUnderTest) -> None:
     service = host.connect()
     bring_online(service, open_misbehaving("WatchesItself", looks_alive_poll_interval_ms=10))
@@ -130,7 +128,6 @@ def test_type_that_watches_itself_gets_only_the_thorough_checks_that_it_requests
 
 
 @pytest.mark.root
-@pytest.mark.conformance("SP-04")
 def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: HostUnderTest) -> None:
     service = host.connect()
     spec = open_program("sleep 86400", looks_alive_poll_interval_ms=50, is_alive_poll_interval_ms=50)
@@ -141,7 +138,7 @@ def test_resource_in_maintenance_does_not_fail_until_the_maintenance_ends(host: 
     (program,) = processes_with("QUORATE_RESOURCE=r\0")
     os.kill(program, signal.SIGKILL)
     for words in ("was killed by signal 9", "the thorough health check failed"):
-        seen = service.until(lambda report, words=words: isinstance(report, StateReport) and words in report.detail)  # type: ignore[misc]
+        seen = service.until(lambda report, words=words: isinstance(report, StateReport) and words in report.detail)
         assert isinstance(seen, StateReport)
         assert (seen.state, seen.maintained) == (ReportedState.ONLINE, True)
     assert host.connect().inventory.states[0].maintained, "a new service learns of it"

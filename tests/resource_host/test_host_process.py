@@ -247,7 +247,6 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
                 wait_until_ended(pid)
 
 
-@pytest.mark.conformance("RM-05")
 @pytest.mark.root
 @pytest.mark.parametrize("vice", ["BlocksOnline", "IgnoresCancel", "RefusesToStop"])
 def test_host_exits_and_records_the_call_if_a_resource_type_exceeds_its_timeout(host: HostUnderTest, vice: str) -> None:

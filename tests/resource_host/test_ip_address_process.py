@@ -31,7 +31,6 @@ QUICK: dict[str, PropertyValue] = {"probe_timeout_ms": 60, "interface_wait_ms": 
 
 @pytest.mark.shows("ip_address")
 @pytest.mark.root
-@pytest.mark.conformance("RT-03", "RT-05")
 def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
     cable: tuple[Namespace, Namespace], tmp_path: Path
 ) -> None:
@@ -139,7 +138,6 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
 
 
 @pytest.mark.root
-@pytest.mark.conformance("RT-03", "RT-05")
 def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
     cable: tuple[Namespace, Namespace], tmp_path: Path
 ) -> None:
@@ -158,7 +156,7 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
             service = host.connect()
             bring_online(service, spec)
             assert guard.list_protected() == (ADDRESS_6,)
-            assert sentinel.held[0].address == ADDRESS_6  # type: ignore[union-attr]
+            assert sentinel.held[0].address == ADDRESS_6
             assert who_has(client, 10_000, address=ADDRESS_6) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import enum
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -118,7 +117,6 @@ def test_start_or_stop_without_progress_is_terminated_after_its_timeout() -> Non
     assert resource.outcome.state is ReportedState.OFFLINE
 
 
-@pytest.mark.conformance("RM-11")
 def test_progress_report_counts_only_while_a_resource_starts_or_stops() -> None:
     offline, (online, _) = NEW, play(ONLINE, DONE)
     ending, _ = play(TerminateRequested("x"), resource=online)

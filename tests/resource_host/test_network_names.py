@@ -107,7 +107,6 @@ async def test_name_gets_the_one_of_its_addresses_that_is_online_on_its_node() -
         (World(grants_holdings=False), "no holdings"),
     ],
 )
-@pytest.mark.conformance("RT-09")
 async def test_failed_update_is_reported_and_the_resource_stays_online(world: World, reason: str) -> None:
     context = await updates_of(world, PROPERTIES, "online", "is_alive", "offline")
     ((kind, detail),) = context.failures

@@ -59,7 +59,7 @@ class Nodes:
         own.mkdir()
         environment = {"QUORATE_NODE": f"node{node}"}
         processes = hosted_processes(own, answer=answer, environment=environment)
-        context.processes = end.enter_context(processes)  # type: ignore[assignment]
+        context.processes = end.enter_context(processes)
         context.stored_values = values
         kind = find_type(TYPE)
         assert issubclass(kind, OcfReplica)

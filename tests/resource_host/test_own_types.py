@@ -192,7 +192,6 @@ class Own(WellBehaved):
 
 
 @pytest.mark.root
-@pytest.mark.conformance("RM-07", "RT-23")
 def test_type_is_loaded_once_and_again_at_the_next_start_after_its_file_has_changed(
     directory: Path, tmp_path: Path
 ) -> None:

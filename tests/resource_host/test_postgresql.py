@@ -368,7 +368,7 @@ async def test_no_acknowledged_row_is_lost_when_the_primary_changes(replicas: Re
     await writers.stop()
     first.promotion = Promotion(5, (f"n{newest}", f"n{other}"), 1)
     online = asyncio.create_task(first.online())
-    while "follow" not in "".join(first.context.progress[-1:]):  # type: ignore[attr-defined] # noqa: ASYNC110
+    while "follow" not in "".join(first.context.progress[-1:]):  # noqa: ASYNC110
         await asyncio.sleep(0.01)
     assert "no pg_hba.conf entry" in await ask(1, "SELECT 1"), "what clients would see now could still be lost"
     await asyncio.gather(online, *(replicas[node].stand_by(at(1)) for node in (newest, other)))

@@ -20,7 +20,6 @@ class Reports(list[tuple[str, int]]):
         self.append((detail, step))
 
 
-@pytest.mark.conformance("RM-12")
 def test_only_a_new_report_restarts_the_deadlock_timeout() -> None:
     calls, ends = CallTable(), []
     with calls.track("r", "terminate", 300.0):

@@ -31,7 +31,7 @@ PROGRAM = ReadinessRequest(
 
 def check(*requests: ReadinessRequest, **batch: object) -> list[ResourceReadiness]:
     numbered = tuple(replace(one, resource_id=str(at)) for at, one in enumerate(requests))
-    given = ReadinessBatch(node="n2", requests=numbered, **{"digest_key": b"key", **batch})  # type: ignore[arg-type]
+    given = ReadinessBatch(node="n2", requests=numbered, **{"digest_key": b"key", **batch})
     argv = python_module_argv("quorate.resource_host.readiness")
     output = subprocess.run(argv, input=encode(given), stdout=subprocess.PIPE, check=True, timeout=120).stdout
     return list(decode(output, dict[str, ResourceReadiness]).values())

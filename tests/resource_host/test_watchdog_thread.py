@@ -78,7 +78,6 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
     assert watched.check(LONG_S + 1.0) == [{"s"}], "a second end is told as the first was"
 
 
-@pytest.mark.conformance("RM-05")
 def test_call_counts_as_hanging_as_soon_as_its_timeout_expires(watched: Watched) -> None:
     with watched.calls.track("r", "is_alive", 7.0):
         call = watched.calls.longest_running()
@@ -87,7 +86,6 @@ def test_call_counts_as_hanging_as_soon_as_its_timeout_expires(watched: Watched)
         assert watched.keeper.find_hanging_call(call.since_s + 7.001) == call
 
 
-@pytest.mark.conformance("RM-05")
 @pytest.mark.parametrize("blocks", [True, False], ids=["blocks the host", "waits"])
 def test_start_keeps_other_resources_waiting_no_longer_than_its_timeout(watched: Watched, blocks: bool) -> None:
     """A start may take long, but not block the event loop.

@@ -80,7 +80,7 @@ class Blocks(WellBehaved):
 
 class NoCoroutine(WellBehaved):
     @override
-    def is_alive(self) -> bool:  # type: ignore[override]
+    def is_alive(self) -> bool:
         return True
 
 
@@ -163,7 +163,7 @@ def test_error_while_a_type_loads_is_shown_with_its_line(tmp_path: Path) -> None
 
 def test_manifest_with_unknown_kinds_of_handles_is_not_valid() -> None:
     for wrong in ("process", ("processes",)):
-        manifest = Manifest(name="a", display_name="A", description="", handle_kinds=wrong)  # type: ignore[arg-type]
+        manifest = Manifest(name="a", display_name="A", description="", handle_kinds=wrong)
         assert [problem.code for problem in check_manifest(manifest)] == ["handle_kinds_wrong"]
 
 
@@ -211,7 +211,6 @@ async def test_error_of_a_failed_start_names_the_missing_program() -> None:
     assert "server" in str(outcome.problem)
 
 
-@pytest.mark.conformance("RT-05")
 async def test_address_in_use_fails_with_the_hardware_address_that_responded() -> None:
     world = World(answering={"192.0.2.7": "02:00:00:00:00:07"})
     outcome = await run_calls(IpAddress, ADDRESS, world, "online")
@@ -225,7 +224,6 @@ async def test_address_cannot_come_online_on_a_node_without_a_matching_interface
     assert isinstance(outcome.problem, CannotComeOnlineHere)
 
 
-@pytest.mark.conformance("RT-06")
 async def test_address_is_protected_probed_added_and_announced_with_only_one_probe() -> None:
     properties = {**ADDRESS, **NOT_GIVEN, "probe_timeout_ms": 10, "probe_fresh_ms": 5000}
     context = MemoryContext(properties, World())

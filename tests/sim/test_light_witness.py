@@ -24,7 +24,6 @@ NOTICED_BY = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("begin", [0, BLOCK])
-@pytest.mark.conformance("QU-28")
 def test_no_acknowledged_write_is_lost_and_never_two_nodes_go_on_separately(begin: int) -> None:
     counts = Counter[str]()
     for seed in range(begin, begin + BLOCK):

@@ -90,7 +90,6 @@ def of(world: World, who: str) -> int:
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-10")
 @pytest.mark.parametrize(
     "timings",
     [pytest.param(DEFAULT_TIMINGS, id="default"), pytest.param(FAST_TIMINGS, id="fast", marks=pytest.mark.soak)],
@@ -129,7 +128,6 @@ def test_two_nodes_that_do_not_hear_each_other_stay_up_if_a_third_hears_both(who
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-09", "MB-04")
 @pytest.mark.parametrize(
     ("nodes", "who"),
     [
@@ -176,7 +174,6 @@ def test_at_least_three_of_five_nodes_stay_up_if_no_node_hears_all_others(seed: 
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-11")
 @pytest.mark.parametrize("seed", first(1, range(6)))
 def test_nodes_that_are_up_agree_on_membership_after_random_one_way_cuts(seed: int) -> None:
     """Random one-way cuts affect two nodes. One coordinator remains, and it reaches every node that is up."""
@@ -231,7 +228,6 @@ def test_no_node_is_ordered_out_while_blocked_heartbeats_return_path_by_path(see
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-10")
 @pytest.mark.parametrize("who", first(1, ["coordinator", "member"]))
 @pytest.mark.parametrize("by_s", first(1, [5.0, 2.0]))
 def test_node_with_seconds_of_network_delay_does_not_affect_other_nodes(who: str, by_s: float) -> None:
@@ -246,7 +242,6 @@ def test_node_with_seconds_of_network_delay_does_not_affect_other_nodes(who: str
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.conformance("MB-03")
 @pytest.mark.parametrize("network", ["a", pytest.param("b", marks=pytest.mark.soak)])
 def test_random_failures_in_one_of_two_networks_change_no_membership(network: str) -> None:
     world = calm(4, seed=3)

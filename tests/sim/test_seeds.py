@@ -16,7 +16,6 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.conformance("MB-09", "MB-10", "ST-11")
 def test_every_guarantee_holds_in_clusters_with_random_failures() -> None:
     counts: Counter[tuple[int, str]] = Counter()
     for seed in range(11, 60, 12):

@@ -48,7 +48,6 @@ def some(made: World, *, far: bool) -> int:
     return next(n for n in made.nodes if n != leads and (sites[n - 1] != sites[leads - 1]) == far)
 
 
-@pytest.mark.conformance("MB-02")
 @pytest.mark.parametrize("seed", first(1, range(4)))
 @pytest.mark.parametrize(("far", "silent_s", "noticed"), [(False, 0.9, True), (True, 0.8, False), (True, 1.5, True)])
 def test_silent_node_is_suspected_after_the_threshold_of_its_pair_of_sites(

@@ -23,12 +23,10 @@ SEEDS = range(7, 48, 8)
 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("simulated", STORAGE_SCENARIOS, ids=lambda scenario: scenario.name)
-@pytest.mark.conformance("QU-03", "QU-04", "QU-06", "QU-29", "CF-07", "CF-08")
 def test_every_guarantee_holds_in_each_scenario_with_a_quorum_storage(simulated: StorageScenario) -> None:
     assert simulated.run().problem == ""
 
 
-@pytest.mark.conformance("QU-11")
 def test_groups_run_on_while_the_quorum_resource_loses_its_vote_and_gets_it_again() -> None:
     """The records change as `core.quorum.votes` decides. The real vote changes while the record says *pending*."""
     world = World(Options(seed=3, nodes=2, groups=2, storage="lock", nothing_ends=True, quiet_after_s=20.0, end_s=30.0))

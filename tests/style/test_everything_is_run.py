@@ -8,7 +8,7 @@ from typing import Final
 ROOT: Final = Path(__file__).parents[2]
 CALLERS: Final = {
     "tests/lab/tools/test_scripts.py": (
-        *("scripts/conformance", "scripts/messages", "scripts/properties", "scripts/type-reference"),
+        *("scripts/messages", "scripts/properties", "scripts/type-reference"),
         *("scripts/promise-names", "scripts/simulate", "scripts/console-picture", "scripts/failover-picture"),
         *("scripts/command-reference", "scripts/client-reference", "scripts/openapi"),
     ),

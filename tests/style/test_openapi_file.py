@@ -113,7 +113,7 @@ def test_every_closed_set_of_strings_is_an_enum() -> None:
 
 def test_two_classes_with_one_name_are_refused_also_in_a_request_and_a_response() -> None:
     sent, received = (msgspec.defstruct("Check", [("passed", kind)], bases=(Value,)) for kind in (bool, str))
-    response = msgspec.defstruct("Checks", [("checks", list[received] | None)], bases=(Value,))  # type: ignore[valid-type]
+    response = msgspec.defstruct("Checks", [("checks", list[received] | None)], bases=(Value,))
     assert issubclass(sent, Value)
     assert issubclass(response, Value)
     with pytest.raises(TypeError, match="both have a class Check;"):

@@ -14,7 +14,7 @@ DOCS: Final = ROOT / "docs"
 FILES: Final = [path for directory in ("src", "tests", "bench") for path in (ROOT / directory).rglob("*.py")]
 
 HEADING: Final = re.compile(r"^#+ (\d+(?:\.\d+)*)", re.MULTILINE)
-PAGE: Final = re.compile(r"(design|behaviours 0\d)((?:,? (?:and |to )?§\d+(?:\.\d+)*)+)")
+PAGE: Final = re.compile(r"design((?:,? (?:and |to )?§\d+(?:\.\d+)*)+)")
 RULE: Final = re.compile(r"design §4 rules? (\d+)")
 DECISION: Final = re.compile(r"decisions? (0\d{3})")
 MODULE: Final = re.compile(r"`([\w-]+/[\w/-]+\.py)")
@@ -24,25 +24,16 @@ PLACE: Final = re.compile(r"`([\w./-]+(?:/[\w.-]*|\.py|\.toml))(?::([\w.]+))?`")
 ARCHITECTURE: Final = (ROOT / "ARCHITECTURE.md").read_text()
 
 
-def sections(page: str) -> set[str]:
-    """Return the numbers of all sections of a page, as `design` or `behaviours 03` names it."""
-    (path,) = DOCS.glob(f"behaviours/{page[-2:]}-*.md") if page != "design" else [DOCS / "explanation/design.md"]
-    return set(HEADING.findall(path.read_text()))
-
-
 def test_every_pointer_to_a_section_leads_to_an_existing_section() -> None:
-    known: dict[str, set[str]] = {}
-    lost = []
-    for path in FILES:
-        for page, named in PAGE.findall(" ".join(path.read_text().split())):
-            there = known.setdefault(page, sections(page))
-            lost += [
-                f"{path.relative_to(ROOT)}: {page} §{one}"
-                for one in re.findall(r"§(\d+(?:\.\d+)*)", named)
-                if one not in there
-            ]
-    assert known.keys() >= {"design", "behaviours 03"}, "the pattern finds pointers"
-    assert not lost
+    sections = set(HEADING.findall((DOCS / "explanation/design.md").read_text()))
+    pointers = {
+        (path, section)
+        for path in FILES
+        for named in PAGE.findall(" ".join(path.read_text().split()))
+        for section in re.findall(r"§(\d+(?:\.\d+)*)", named)
+    }
+    assert pointers, "the pattern finds pointers"
+    assert not [f"{path.relative_to(ROOT)}: §{section}" for path, section in pointers if section not in sections]
 
 
 def test_every_rule_and_decision_that_the_code_names_exists() -> None:

@@ -31,12 +31,10 @@ def stand_still(ended_s=None, length_s=0.75):
     pathlib.Path("stalls").write_text(f"{{ended_s or boot_time_s()}} {{length_s}}")
 
 @pytest.mark.etcd
-@pytest.mark.conformance("AA-01")
 def test_passes():
     pass
 
 @pytest.mark.etcd
-@pytest.mark.conformance("AA-02")
 def test_fails_once(record_property):
     with open("tries", "a") as file:
         file.write("x")
@@ -78,7 +76,7 @@ def run_tests(root: Path, failure: str, *, directory: str = "lab", other_file: s
     (root / "tests" / directory).mkdir(parents=True)
     (root / "tests" / directory / "test_once.py").write_text(TESTS.format(failure=failure))
     (root / "tests/test_other.py").write_text(other_file)
-    (root / "pytest.ini").write_text("[pytest]\nmarkers =\n  etcd\n  conformance\n")
+    (root / "pytest.ini").write_text("[pytest]\nmarkers =\n  etcd\n")
     run = Run(root, root)
     run.tests("tests", (), environment={"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"})  # plugins need seconds to load
     run.check_promises()
@@ -88,12 +86,11 @@ def run_tests(root: Path, failure: str, *, directory: str = "lab", other_file: s
 
 @pytest.mark.slow
 def test_test_on_real_nodes_runs_once_more_after_a_stall(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    run = run_tests(tmp_path, AFTER_A_STALL)
+    run_tests(tmp_path, AFTER_A_STALL)
     assert capfd.readouterr().out.splitlines()[-2:] == [
         "repeated after a stall of 0.75 s: tests/lab/test_once.py::test_fails_once",
         "3 passed, 0 failed",
     ]
-    assert run.passed_behaviours() == {"AA-01", "AA-02"}
 
 
 @pytest.mark.slow
@@ -136,7 +133,6 @@ def test_no_other_failure_gets_a_second_try(tmp_path: Path, failure: str, direct
     assert (tmp_path / "tries").read_text() == "x"
     assert len(run.with_result("failed")) == failures
     assert "TimeoutError" in run.outcomes[f"tests/{directory}/test_once.py::test_fails_once"].reason
-    assert run.passed_behaviours() == {"AA-01"}
 
 
 @pytest.mark.slow
@@ -182,7 +178,7 @@ def test_coverage_may_rise_but_not_fall() -> None:
     assert branch_coverage.read_floors(ROOT)["core"] >= 95
 
 
-def entry(part: str, day: int, *, failed: tuple[str, ...] = (), behaviours: tuple[str, ...] = ()) -> soak.Entry:
+def entry(part: str, day: int, *, failed: tuple[str, ...] = ()) -> soak.Entry:
     return soak.Entry(
         part=part,
         date=f"2026-01-{day:02}",
@@ -192,14 +188,13 @@ def entry(part: str, day: int, *, failed: tuple[str, ...] = (), behaviours: tupl
         seed=day,
         passed=1,
         failed=failed,
-        behaviours=behaviours,
     )
 
 
 RECORD: Final = (
     entry("a", 1, failed=("x.py::test_x", "promises")),
-    entry("b", 2, behaviours=("AA-01",)),
-    entry("c", 3, behaviours=("AA-02",)),
+    entry("b", 2),
+    entry("c", 3),
     entry("a", 4),
     entry("c", 5, failed=("y.py::test_y",)),
 )
@@ -233,11 +228,6 @@ def test_damaged_lines_of_the_record_are_all_named(tmp_path: Path) -> None:
         file.write('<<<<<<< HEAD\n{"part": "a"}\n')
     with pytest.raises(click.ClickException, match=r"(?s)line 2: .*line 3: .*delete this line"):
         soak.read_record(tmp_path)
-
-
-def test_behaviour_loses_its_recorded_pass_when_its_part_no_longer_shows_it() -> None:
-    assert soak.recorded_behaviours("abc", RECORD) == {"AA-01"}
-    assert soak.recorded_behaviours("ac", RECORD) == set()
 
 
 def test_seed_that_failed_is_kept_after_its_part_has_passed() -> None:

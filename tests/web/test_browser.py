@@ -14,7 +14,7 @@ from urllib.parse import quote
 import pytest
 import pytest_asyncio
 import uvicorn
-from axe_playwright_python.async_playwright import Axe  # type: ignore[import-untyped]
+from axe_playwright_python.async_playwright import Axe
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import add_past
 from in_memory.fenced_nodes import strand
@@ -334,7 +334,7 @@ async def test_typed_text_survives_the_end_of_the_session(window: Window) -> Non
     await expect(dialog.locator("code")).to_contain_text("priority=3000")  # nobody has left the field
     await expect(dialog.locator("code")).to_contain_text("it matters")  # a late preview would open the sign-in page
     for session in list(window.world.view.sessions):
-        await run(window.world, lambda view, context, session=session: end_session(view, session, context))  # type: ignore[misc]
+        await run(window.world, lambda view, context, session=session: end_session(view, session, context))
     await dialog.locator("button[value=it]").click()
     await page.get_by_label("Name").fill("ann")
     await page.get_by_label("Password").fill(PASSWORD)

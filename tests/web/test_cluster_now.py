@@ -34,7 +34,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             await make_group(made, name)
             await make_resource(made, f"{name}-program", name)
             await made.assign(name, number)
-            await run(made, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
+            await run(made, lambda view, context, name=name: start_group(view, name, context))
             await made.report_desired_states(name)
         await run(
             made,

@@ -35,7 +35,6 @@ def archive() -> bytes:
     return write_archive(manifest(lines), lines)
 
 
-@pytest.mark.conformance("DB-07")
 def test_backup_archive_is_read_as_written_and_marked_complete_at_its_end() -> None:
     assert read_archive(archive(), "x").entries == ENTRIES
     with tarfile.open(fileobj=io.BytesIO(archive())) as opened:

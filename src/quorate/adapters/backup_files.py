@@ -29,7 +29,7 @@ def backup_name(manifest: BackupManifest) -> str:
 
 
 def check_backup_target(target: Path) -> list[Problem]:
-    """Check that a backup can be written to `target`. Return the problems, or an empty list (DB-11)."""
+    """Check that a backup can be written to `target`. Return the problems, or an empty list."""
     directory = target if file_status.is_dir(target) else target.parent
     if not file_status.is_dir(directory):
         return [error("backup_directory_missing", where=str(target), directory=directory)]

@@ -1,6 +1,6 @@
 """Encrypt the secret properties and secret files of resources with AES-256-GCM.
 
-Associated data binds each ciphertext to its object, so a copy in another object fails to decrypt (behaviours 02 §9.2).
+Associated data binds each ciphertext to its object, so a copy in another object fails to decrypt.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ from quorate.wire import host_channel as channel
 MAX_MASKED_VALUES_PER_SECRET: Final = 4
 """How many values of one property are masked. A program can still be using a previous value."""
 MAX_LOG_LINE_LENGTH: Final = 500
-"""The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
+"""The maximum length of a log line from a resource type, in characters."""
 MAX_STATUS_DETAIL_LENGTH: Final = 2000
 _EMPTY_MASK: Final = SecretMask()
 

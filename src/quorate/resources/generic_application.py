@@ -1,4 +1,4 @@
-"""The resource type Generic Application, which runs any program (behaviours 04 §9.3).
+"""The resource type Generic Application, which runs any program.
 
 The resource is online while the program runs. If the program exits on its own, with any exit code, the resource fails
 immediately; no polling is needed. To stop the resource, Quorate sends the stop signal to the program and all its

@@ -1,4 +1,4 @@
-"""The resource type IP Address: a virtual IP that moves with its group (behaviours 04 §9.3).
+"""The resource type IP Address: a virtual IP that moves with its group.
 
 `online` first sets up an nftables filter that blocks the address whenever the node has no lease. Then `online` probes
 for a duplicate address (ARP/NDP), adds the address to the interface and announces it.

@@ -1,4 +1,4 @@
-"""The resource type Network Name: a DNS record that points to the group's IP address (behaviours 04 §9.3).
+"""The resource type Network Name: a DNS record that points to the group's IP address.
 
 `online` returns immediately, and `nsupdate` updates the record in the background (RFC 2136, signed with TSIG). A failed
 update is reported and retried. The resource stays online, because clients can still use the old record or the address.

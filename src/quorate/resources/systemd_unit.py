@@ -1,4 +1,4 @@
-"""The resource types `systemd:NAME`, which run the systemd unit NAME (behaviours 04 §9.3, Generic Service).
+"""The resource types `systemd:NAME`, which run the systemd unit NAME.
 
 The unit keeps its own user, environment, limits and timeouts. But only the cluster starts and restarts the unit
 (decision 0162). The resource is online when systemd's start job has finished.

@@ -18,7 +18,7 @@ class DrainRequest(Value, frozen=True, kw_only=True):
 
 
 class ResumeRequest(Value, frozen=True, kw_only=True):
-    """The request to resume a node after a drain (behaviours 02 §7)."""
+    """The request to resume a node after a drain."""
 
     failback: Annotated[str, one_of("policy", "immediate")] = "policy"
     """With `immediate`, all drained groups return to the node. With `policy`, each follows its own failback setting."""

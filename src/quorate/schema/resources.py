@@ -26,7 +26,7 @@ class NewResource(Value, frozen=True, kw_only=True):
     """The names of the given properties that must be stored as secrets. Parameters of OCF agents need this if their
     names do not look secret. The request is refused if one of these properties cannot be secret."""
     common: dict[str, PropertyValue] = {}
-    """Values for the properties that every resource has, such as `restart_threshold` (behaviours 05 §4)."""
+    """Values for the properties that every resource has, such as `restart_threshold`."""
     depends_on: str = ""
     """The resources that the new resource depends on, as an expression: `address and (disk1 or disk2)`."""
     possible_owners: tuple[str, ...] = ()

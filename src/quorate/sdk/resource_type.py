@@ -2,7 +2,7 @@
 
 Every method of a resource type is a coroutine that returns when its work is done. `online` returns when the resource is
 online. It can take any amount of time, but must call `report_progress` periodically. If it reports no new progress
-within the pending timeout, the host cancels it and calls `terminate` (behaviours 04 §5).
+within the pending timeout, the host cancels it and calls `terminate`.
 
 The host never calls two methods of one instance concurrently. Only `terminate` can be called at any time. Before
 `terminate`, the host cancels a running `online` or `offline` and waits for it to return. So keep their `finally` blocks
@@ -63,7 +63,7 @@ class ResourceFailed(ResourceProblem):
 
 
 class CannotComeOnlineHere(ResourceProblem):
-    """Raised if the resource cannot start on this node now, and retries would not help (behaviours 03 §1, 127)."""
+    """Raised if the resource cannot start on this node now, and retries would not help."""
 
 
 class MissingForNow(CannotComeOnlineHere):
@@ -74,7 +74,7 @@ class MissingForNow(CannotComeOnlineHere):
 
 
 class CannotComeOnlineAnywhere(ResourceProblem):
-    """Raised if the resource cannot start on any node now, and retries would not help (behaviours 03 §1, 126)."""
+    """Raised if the resource cannot start on any node now, and retries would not help."""
 
 
 class UnknownVerb(Exception):
@@ -84,7 +84,7 @@ class UnknownVerb(Exception):
 class Context(Protocol):
     """A resource's interface to the cluster: its configuration, the APIs for processes and disks, and reporting.
 
-    A resource deliberately has no access to anything else in the cluster (behaviours 04 §12).
+    A resource deliberately has no access to anything else in the cluster.
     """
 
     @property
@@ -238,7 +238,7 @@ class Context(Protocol):
 
         While the resource is locked, the cluster rejects these requests, but still handles failures and lost nodes. The
         lock is released by `unlock`, or when nothing of the resource is running. It is not persisted. If the resource
-        is offline, `lock` does nothing (behaviours 03 §14.1).
+        is offline, `lock` does nothing.
         """
         ...
 

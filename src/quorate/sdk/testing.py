@@ -1,4 +1,4 @@
-"""Conformance tests for resource types, which need no resource host (behaviours 04 §15).
+"""Conformance tests for resource types, which need no resource host.
 
 A test consists of a frozen `World` (`sdk.memory`), the calls to make, and the expected `Outcome`:
 

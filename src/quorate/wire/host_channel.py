@@ -41,7 +41,7 @@ MAX_FRAME_BYTES: Final = 1 << 20
 EXIT_DEADLOCK: Final = 75
 """Exit status of a resource host after a call exceeded its deadlock timeout.
 
-The file `<socket>.offender` names the resource of that call (behaviours 04 §1.1)."""
+The file `<socket>.offender` names the resource of that call."""
 
 EXIT_LEASE_EXPIRED: Final = 76
 """Exit status of a resource host after a resource did not stop in time when the lease expired.
@@ -53,7 +53,7 @@ EXIT_USAGE: Final = 64
 
 
 class ReportedState(enum.Enum):
-    """The state of a resource, as reported to the daemon (behaviours 03 §1).
+    """The state of a resource, as reported to the daemon.
 
     After a failed start, the state is FAILED if a retry may help. It is CANNOT_HERE if only another node may succeed,
     and CANNOT_ANYWHERE if no node can.
@@ -70,7 +70,7 @@ class ReportedState(enum.Enum):
 
 
 class FailureKind(enum.Enum):
-    """The kind of a resource failure: total, partial, network or client-induced (behaviours 03 §14.3)."""
+    """The kind of a resource failure: total, partial, network or client-induced."""
 
     GENERAL = "general"
     EMBEDDED = "embedded"
@@ -80,7 +80,7 @@ class FailureKind(enum.Enum):
 
 
 class OfflineReason(enum.Enum):
-    """Why a resource is taken offline (behaviours 04 §6)."""
+    """Why a resource is taken offline."""
 
     REQUEST = "request"
     MOVE = "move"
@@ -110,7 +110,7 @@ class Open(_Message, frozen=True, tag="open"):
     """Tells the resource host to load a resource without starting it, or to update its properties.
 
     `type_name` is a built-in type or `module:Class`. A running resource keeps its old properties until it has been
-    stopped (behaviours 04 §3).
+    stopped.
     """
 
     resource_id: str

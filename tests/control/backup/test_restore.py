@@ -81,7 +81,7 @@ async def kept(world: NodeInMemory) -> bytes:
 
 
 async def put_back(world: NodeInMemory, archive: bytes, **options: object) -> RestoreResult:
-    request = RestoreRequest(archive=archive, **options)  # type: ignore[arg-type]
+    request = RestoreRequest(archive=archive, **options)
     return await restore(world, request, "ben", "it was better")
 
 
@@ -98,13 +98,12 @@ async def membership_data(world: NodeInMemory) -> dict[str, bytes]:
     return {item.key: item.value for item in (await world.store.read(prefixes=MEMBERSHIP_KEYS)).items}
 
 
-@pytest.mark.conformance("DB-09")
 async def test_restore_reverses_every_change_of_the_configuration_since_the_backup(world: NodeInMemory) -> None:
     await make(world, "web")
     await make(world, "mail")
     for name in ("tier", "rest"):
         one = GroupSetRequest(name=name, groups=("web" if name == "tier" else "mail",))
-        await run(world, lambda v, o, one=one: create_group_set(v, one, o))  # type: ignore[misc]
+        await run(world, lambda v, o, one=one: create_group_set(v, one, o))
     before, archive = await configuration(world), await kept(world)
     await run(world, lambda v, o: delete_group_set(v, "rest", o))
     await run(world, lambda v, o: change_group_set(v, "tier", GroupSetRequest(startup_delay_s=1), o))
@@ -160,7 +159,6 @@ def configured(node: NodeInMemory) -> dict[str, Value]:
     return found
 
 
-@pytest.mark.conformance("DB-10")
 async def test_every_node_has_the_restored_data_even_if_it_was_away_during_the_restore(world: NodeInMemory) -> None:
     await make(world, "web")
     await make(world, "mail")
@@ -180,7 +178,7 @@ async def test_every_node_has_the_restored_data_even_if_it_was_away_during_the_r
 
 
 async def test_restore_deletes_under_the_same_rule_as_a_delete_command(world: NodeInMemory) -> None:
-    """What is deleted on every node stays while one is down, with its group (RS-07) or alone."""
+    """What is deleted on every node stays while one is down, with its group or alone."""
     await make(world, "web")
     archive = await kept(world)
     await make(world, "new")
@@ -237,7 +235,7 @@ async def test_restore_changes_an_online_group_only_with_force_and_stops_it_firs
     request = ResourceChange(properties={"command_line": "/bin/false"})
     await run(world, lambda v, o: change_resource(v, "web-app", request, o))
     for name in ("web", "same"):
-        await run(world, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: start_group(v, name, o))
         await world.assign(name, 2)
         await world.report_desired_states(name)
     assert await refused(world, archive) == {"cluster_node_up", "restore_needs_group_offline"}
@@ -262,8 +260,8 @@ async def test_restore_starts_stopped_groups_again_if_another_group_does_not_sto
     archive = await kept(world)
     for name in ("mail", "web"):
         request = ResourceChange(properties={"command_line": "/bin/false"}, common={"stop_failure_action": "hold"})
-        await run(world, lambda v, o, n=f"{name}-app", r=request: change_resource(v, n, r, o))  # type: ignore[misc]
-        await run(world, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, n=f"{name}-app", r=request: change_resource(v, n, r, o))
+        await run(world, lambda v, o, name=name: start_group(v, name, o))
         await world.assign(name, 2)
         await world.report_desired_states(name)
     first, second = sorted(("mail", "web"), key=world.group_id)
@@ -350,14 +348,14 @@ async def test_restore_keeps_the_present_role_of_a_network(world: NodeInMemory) 
 async def test_large_restore_is_written_in_several_transactions(world: NodeInMemory) -> None:
     for number in range(260):
         request = NewGroup(name=f"g{number}")
-        await run(world, lambda v, o, request=request: create_group(v, request, o))  # type: ignore[misc]
+        await run(world, lambda v, o, request=request: create_group(v, request, o))
     before, archive = await configuration(world), await kept(world)
     await alone(world)
     for number in range(260):
-        await run(world, lambda v, o, n=f"g{number}": delete_group(v, n, o, with_resources=False))  # type: ignore[misc]
+        await run(world, lambda v, o, n=f"g{number}": delete_group(v, n, o, with_resources=False))
     for number in range(120):
         request = NewGroup(name=f"G{number}")
-        await run(world, lambda v, o, request=request: create_group(v, request, o))  # type: ignore[misc]
+        await run(world, lambda v, o, request=request: create_group(v, request, o))
     done = await put_back(world, archive)
     assert done.parts > 1
     assert await configuration(world) == before

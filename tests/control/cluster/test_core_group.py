@@ -106,7 +106,6 @@ async def test_no_group_and_no_group_set_can_wait_for_the_core_group(world: Node
     assert await refused(world, lambda v, c: group_sets.create_group_set(v, in_set, c)) == {"core_group_awaited"}
 
 
-@pytest.mark.conformance("CF-20")
 async def test_dns_names_of_the_core_group_follow_the_name_of_the_cluster(world: NodeInMemory) -> None:
     await run(world, rename("alpha"))
     await run(world, set_cluster(address="127.0.1.100"))

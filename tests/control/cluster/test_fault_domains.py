@@ -50,7 +50,6 @@ def place(world: NodeInMemory, node: int) -> tuple[str, ...]:
     return (spec.site, *spec.fault_domain)
 
 
-@pytest.mark.conformance("FD-01")
 async def test_nodes_move_with_their_rack_and_an_import_brings_the_exported_tree_back(world: NodeInMemory) -> None:
     await create(world, "north")
     await create(world, "rack1", "north")
@@ -94,7 +93,6 @@ async def test_renamed_and_moved_racks_can_be_reverted_with_their_nodes(world: N
     assert place(world, 1) == ("north", "rack1")
 
 
-@pytest.mark.conformance("FD-02")
 async def test_property_fault_domain_of_a_node_lists_the_fault_domains_that_contain_it(world: NodeInMemory) -> None:
     await put_node(world, "node1", site="north", fault_domain=["rack1", "blade"])
     (found,) = properties_of(world, "node", "node1").objects

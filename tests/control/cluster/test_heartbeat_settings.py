@@ -73,7 +73,6 @@ async def test_heartbeat_rules_are_the_same_between_subnets_and_between_sites(
     assert "timings_impossible" in await refused(world, **{f"{reach}_delay_ms": None, "same_subnet_delay_ms": 95})
 
 
-@pytest.mark.conformance("MB-02")
 async def test_settings_for_subnets_and_sites_apply_only_between_distant_nodes(
     world: NodeInMemory,
 ) -> None:

@@ -74,7 +74,6 @@ async def test_networks_and_network_interfaces_are_listed_with_state_and_address
     assert len(list_interfaces(world).interfaces) == 6
 
 
-@pytest.mark.conformance("NW-12")
 async def test_each_network_interface_has_its_own_id_and_its_own_pair_of_node_and_network(world: NodeInMemory) -> None:
     found = list_interfaces(world).interfaces
     assert len({interface.id for interface in found}) == len(found)
@@ -104,7 +103,6 @@ async def test_each_change_of_a_network_is_reported_as_one_event(world: NodeInMe
     assert states == ["partitioned"]
 
 
-@pytest.mark.conformance("NW-07")
 async def test_setting_a_network_metric_turns_the_automatic_metric_off(world: NodeInMemory) -> None:
     await run(world, setting("a", Metric=7))
     shown = show_network(world, "a")
@@ -115,7 +113,6 @@ async def test_setting_a_network_metric_turns_the_automatic_metric_off(world: No
     assert await refused(world, setting("a", metric=7, auto_metric=True)) == {"metric_contradiction"}
 
 
-@pytest.mark.conformance("NW-02")
 async def test_new_default_role_applies_only_to_networks_that_are_found_later(world: NodeInMemory) -> None:
     request = PropertyChange(properties={"DefaultNetworkRole": "client"})
     await run(world, lambda v, o: change_cluster(v, request, o))
@@ -132,19 +129,17 @@ async def test_new_default_role_applies_only_to_networks_that_are_found_later(wo
     assert roles == {"a": "both", "b": "both", "network_1": "client"}
 
 
-@pytest.mark.conformance("NW-03")
 @pytest.mark.parametrize("given", [{"address": "127.0.1.77"}, {"address": "192.0.2.1", "network": "a"}])
 async def test_network_with_an_address_resource_cannot_lose_its_client_role(
     world: NodeInMemory, given: dict[str, PropertyValue]
 ) -> None:
-    await address_on(world, **given)  # type: ignore[arg-type]
+    await address_on(world, **given)
     assert await refused(world, setting("a", role="cluster")) == {"network_in_use"}
     assert await refused(world, setting("a", Role=0)) == {"network_in_use"}
     await run(world, setting("a", role=2))
     await run(world, setting("a", role="both"))
 
 
-@pytest.mark.conformance("NW-04")
 async def test_last_network_for_cluster_traffic_cannot_lose_that_role(world: NodeInMemory) -> None:
     await run(world, setting("a", role="client"))
     assert networks_without_heartbeats(world.view) == ("a",)
@@ -159,7 +154,6 @@ async def test_network_cannot_lose_its_cluster_role_if_the_only_other_one_is_dow
     assert await refused(world, setting("a", role="client")) == {"network_is_needed"}
 
 
-@pytest.mark.conformance("NW-10")
 async def test_no_network_property_changes_if_one_of_the_given_ones_is_wrong(world: NodeInMemory) -> None:
     codes = await refused(
         world, setting("a", description="x", role="sometimes", metric=0, Foo=1, State=3, description_="y")
@@ -171,7 +165,6 @@ async def test_no_network_property_changes_if_one_of_the_given_ones_is_wrong(wor
     assert (shown.description, shown.role, shown.metric) == ("x", "cluster", 9)
 
 
-@pytest.mark.conformance("NW-11")
 async def test_new_name_of_a_network_replaces_the_old_one_everywhere(world: NodeInMemory) -> None:
     await run(world, renaming("a", "front"))
     assert show_network(world, "FRONT").state == "up"
@@ -186,7 +179,6 @@ async def test_new_name_of_a_network_replaces_the_old_one_everywhere(world: Node
     assert not (await run(world, renaming("Front", "Front"))).changed
 
 
-@pytest.mark.conformance("NW-11", "NW-10")
 async def test_only_the_description_of_a_network_interface_can_be_changed(world: NodeInMemory) -> None:
     def describe(**properties: PropertyValue) -> Command:
         return lambda v, o: networks.change_interface(v, "node2 - eth0", PropertyChange(properties=properties), o)

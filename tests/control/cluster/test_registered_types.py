@@ -95,7 +95,6 @@ async def cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncItera
         yield world
 
 
-@pytest.mark.conformance("RT-01")
 async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
     cluster: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -119,7 +118,6 @@ async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
     assert list_types(cluster.view, cluster.types, "own").registered == versions
 
 
-@pytest.mark.conformance("RT-02")
 async def test_type_is_removed_only_without_resources_and_other_files_stay(
     cluster: NodeInMemory, tmp_path: Path
 ) -> None:

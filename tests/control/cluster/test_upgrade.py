@@ -44,7 +44,6 @@ async def install(world: NodeInMemory, node: int, release: int) -> None:
     await world.put((keys.node_status_key(node, "software"), software))
 
 
-@pytest.mark.conformance("UP-02", "UP-03")
 async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_release(world: NodeInMemory) -> None:
     assert not (await upgrade(world)).changed, "there is nothing newer"
     await install(world, 1, 4)
@@ -93,7 +92,6 @@ async def test_status_names_a_node_that_is_not_admitted_because_of_its_software(
     assert "node3 is not admitted: release 5" in reported["software_incompatible"]
 
 
-@pytest.mark.conformance("CF-03")
 async def test_node_is_shown_as_joining_from_its_request_until_its_admission(world: NodeInMemory) -> None:
     await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     assert show_node(world, "node3").state == "down"
@@ -103,7 +101,6 @@ async def test_node_is_shown_as_joining_from_its_request_until_its_admission(wor
     assert show_node(world, "node3").state == "up"
 
 
-@pytest.mark.conformance("CF-05")
 @pytest.mark.parametrize(("release", "fits"), [(2, False), (3, True), (4, True), (5, False)])
 async def test_machine_can_join_only_with_compatible_software(world: NodeInMemory, release: int, *, fits: bool) -> None:
     fingerprint = world.signer.fingerprint()

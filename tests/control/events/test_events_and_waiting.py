@@ -129,7 +129,6 @@ async def collect(bus: EventBus, after: str | None, count: int) -> list[Event]:
     return found[:count]
 
 
-@pytest.mark.conformance("MB-11")
 async def test_membership_change_is_one_event_per_node_and_one_for_the_cluster(world: NodeInMemory) -> None:
     before = len(world.recent_events(1000))
     down = [
@@ -147,7 +146,6 @@ async def test_membership_change_is_one_event_per_node_and_one_for_the_cluster(w
     assert newest_events[-1].what == "nodes that are up now: node1"
 
 
-@pytest.mark.conformance("EV-10")
 async def test_slow_reader_is_told_that_it_has_missed_events() -> None:
     bus = EventBus("run", buffer_size=3)
     for number in range(5):
@@ -165,7 +163,6 @@ async def test_slow_reader_is_told_that_it_has_missed_events() -> None:
     assert (other.kind, other.id) == ("reconnected", bus.position), "events that another node has told are not repeated"
 
 
-@pytest.mark.conformance("EV-11")
 async def test_all_subscribers_get_the_events_in_the_same_order() -> None:
     bus = EventBus("run")
     readers = [asyncio.create_task(collect(bus, None, 20)) for _ in range(3)]
@@ -256,7 +253,6 @@ def drain_of(world: NodeInMemory, node: str) -> tuple[PropertyValue, PropertyVal
     return shown["node_drain_status"], shown["node_drain_target"]
 
 
-@pytest.mark.conformance("ND-07", "ND-08")
 async def test_drain_pauses_the_node_and_is_complete_when_its_groups_have_left(
     world: NodeInMemory,
 ) -> None:
@@ -274,7 +270,6 @@ async def test_drain_pauses_the_node_and_is_complete_when_its_groups_have_left(
     assert drain_of(world, "node1") == ("completed", 2)
 
 
-@pytest.mark.conformance("ND-09")
 async def test_drain_fails_and_the_node_stays_paused_if_no_node_can_take_the_groups(world: NodeInMemory) -> None:
     await web(world)
     await run(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o))

@@ -64,7 +64,6 @@ async def running(world: NodeInMemory) -> None:
     await world.report_desired_states("web")
 
 
-@pytest.mark.conformance("GR-02", "AP-05")
 async def test_new_group_lists_its_preferred_owners_in_order_and_has_a_unique_name(world: NodeInMemory) -> None:
     await make_group(world, preferred_owners=("node2", "NODE1"), failback="immediate")
     made = show_group(world, "WEB")
@@ -72,7 +71,6 @@ async def test_new_group_lists_its_preferred_owners_in_order_and_has_a_unique_na
     assert "name_in_use" in await refused(world, lambda v, o: groups.create_group(v, NewGroup(name="Web"), o))
 
 
-@pytest.mark.conformance("AP-06")
 async def test_setting_the_preferred_owners_replaces_the_whole_list(world: NodeInMemory) -> None:
     await make_group(world, preferred_owners=("node1", "node2"))
 
@@ -102,7 +100,6 @@ async def test_setting_the_preferred_owners_replaces_the_whole_list(world: NodeI
     assert shown() == ()
 
 
-@pytest.mark.conformance("AP-07")
 async def test_group_cannot_move_to_a_node_that_is_no_possible_owner_of_its_resources(world: NodeInMemory) -> None:
     await running(world)
 
@@ -117,7 +114,6 @@ async def test_group_cannot_move_to_a_node_that_is_no_possible_owner_of_its_reso
     assert candidates() == [1, 3]
 
 
-@pytest.mark.conformance("AP-09")
 async def test_views_show_the_owner_of_a_group_and_the_group_of_a_resource(world: NodeInMemory) -> None:
     await running(world)
     await world.assign("web", 2, number=2)
@@ -133,7 +129,7 @@ async def test_preferred_owners_of_a_new_group_can_be_a_property_but_not_given_t
     twice = NewGroup(name="db", preferred_owners=("node1",), properties={"preferred_owners": ["node2"]})
     wrong = NewGroup(name="db", properties={"preferred_owners": "node2"})
     for request, code in ((twice, "property_given_twice"), (wrong, "property_kind")):
-        found = await refused(world, lambda v, o, request=request: groups.create_group(v, request, o))  # type: ignore[misc]
+        found = await refused(world, lambda v, o, request=request: groups.create_group(v, request, o))
         assert found.keys() == {code}
 
 
@@ -146,7 +142,6 @@ async def test_new_group_is_refused_with_all_errors_together(world: NodeInMemory
     assert "did you mean node2?" in found["name_unknown"]
 
 
-@pytest.mark.conformance("GR-04")
 async def test_group_can_be_deleted_only_if_it_is_offline_and_with_resources_only_by_force(world: NodeInMemory) -> None:
     await running(world)
 
@@ -165,13 +160,11 @@ async def test_group_can_be_deleted_only_if_it_is_offline_and_with_resources_onl
     await make_group(world)  # its name is free again
 
 
-@pytest.mark.conformance("AP-10")
 async def test_unknown_group_name_is_refused_with_the_most_similar_name(world: NodeInMemory) -> None:
     await make_group(world)
     assert "did you mean web?" in (await refused(world, online(world, "wep")))["name_unknown"]
 
 
-@pytest.mark.conformance("ND-03")
 async def test_group_on_a_paused_node_can_go_offline_but_not_online(world: NodeInMemory) -> None:
     await running(world)
     await run(world, lambda v, o: nodes.pause_node(v, "node1", o))
@@ -198,7 +191,6 @@ async def test_rule_that_a_running_group_breaks_is_accepted_with_a_warning(world
     assert "rule_broken" in {problem.code for problem in cluster_status(world).problems}
 
 
-@pytest.mark.conformance("MV-03")
 async def test_move_is_refused_with_the_reason_if_the_target_node_is_paused_or_down(world: NodeInMemory) -> None:
     await running(world)
     await run(world, lambda v, o: nodes.pause_node(v, "node2", o))
@@ -220,7 +212,6 @@ async def test_second_move_of_a_group_is_refused_and_offline_cancels_the_first(w
     assert world.view.intent(asked.id).move is None
 
 
-@pytest.mark.conformance("RS-02", "RS-03")
 async def test_new_resource_is_refused_with_all_errors_together(world: NodeInMemory) -> None:
     await make_group(world)
     await make_resource(world, "addr")
@@ -261,7 +252,6 @@ async def test_new_resource_accepts_the_type_and_property_names_of_wsfc(world: N
     assert (made.common["restart_delay_ms"], made.common["is_alive_poll_interval_ms"]) == (0, 1000)
 
 
-@pytest.mark.conformance("DP-03", "DP-04", "DP-08")
 async def test_dependency_that_is_circular_or_leads_to_another_group_is_refused(world: NodeInMemory) -> None:
     await make_group(world)
     await make_group(world, "other")
@@ -281,7 +271,6 @@ async def test_dependency_that_is_circular_or_leads_to_another_group_is_refused(
     assert show_resource(world, "site").depends_on == "[third]"
 
 
-@pytest.mark.conformance("RS-05", "ST-10")
 async def test_single_resource_can_go_offline_and_online_and_is_deleted_only_if_offline(world: NodeInMemory) -> None:
     await running(world)
     site = show_resource(world, "site")
@@ -437,7 +426,6 @@ async def test_command_reports_an_unreachable_store_and_an_unknown_outcome(
     assert unknown.value.problems[0].code == "outcome_unknown"
 
 
-@pytest.mark.conformance("AP-14")
 async def test_command_is_decided_again_if_another_change_was_faster(world: NodeInMemory) -> None:
     await make_group(world)
     stale = world.view

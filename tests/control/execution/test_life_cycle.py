@@ -58,7 +58,6 @@ def events_since(world: NodeInMemory, since: int) -> list[tuple[str, str]]:
     return [(event.kind, event.subject) for event in world.recent_events(1000)[since:]]
 
 
-@pytest.mark.conformance("GR-03")
 async def test_group_without_resources_is_offline_even_if_it_should_be_online(world: NodeInMemory) -> None:
     assert show_group(world, "mail").state == "offline"
     await run(world, lambda v, o: groups.start_group(v, "mail", o))
@@ -78,13 +77,11 @@ STATES: list[tuple[list[ResourceState], str]] = [
 ]
 
 
-@pytest.mark.conformance("GR-03", "GR-06", "GR-07")
 @pytest.mark.parametrize(("states", "wanted"), STATES)
 def test_state_of_a_group_follows_from_the_states_of_its_resources(states: list[ResourceState], wanted: str) -> None:
     assert group_state(states) == wanted
 
 
-@pytest.mark.conformance("GR-10")
 async def test_renamed_group_keeps_its_id_and_an_event_reports_the_new_name(world: NodeInMemory) -> None:
     own = world.group_id("web")
     before = len(world.recent_events(1000))
@@ -93,7 +90,7 @@ async def test_renamed_group_keeps_its_id_and_an_event_reports_the_new_name(worl
     assert ("group_renamed", "shop") in events_since(world, before)
     await make_group(world)  # the old name is free
     for taken in ("MAIL", "Web"):
-        assert await refused(world, lambda v, o, t=taken: groups.rename_group(v, "shop", RenameRequest(name=t), o)) == [  # type: ignore[misc]
+        assert await refused(world, lambda v, o, t=taken: groups.rename_group(v, "shop", RenameRequest(name=t), o)) == [
             "name_in_use"
         ]
     await run(
@@ -109,7 +106,6 @@ async def test_readers_find_the_replicas_of_a_renamed_group(world: NodeInMemory)
     assert show_group(world, "readers").properties["reads_from"] == "shop"
 
 
-@pytest.mark.conformance("RS-12")
 async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_expressions(world: NodeInMemory) -> None:
     own = show_resource(world, "y").id
     before = len(world.recent_events(1000))
@@ -124,13 +120,11 @@ async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_express
     assert faults == ["name_unknown", "name_form"]
 
 
-@pytest.mark.conformance("DP-01")
 async def test_online_request_for_a_resource_includes_its_providers_and_no_others(world: NodeInMemory) -> None:
     await run(world, lambda v, o: resources.start_resource(v, "a", o))
     assert {name for name in "abcxy" if show_resource(world, name).desired_state == "online"} == {"a", "x", "y"}
 
 
-@pytest.mark.conformance("FO-19")
 async def test_default_owner_and_time_of_the_last_move_are_shown_after_a_failover(world: NodeInMemory) -> None:
     await world.assign("web", 2, number=2, cause="node_lost", at_s=1_800_000_060.0)
     shown = {one.alias: one.value for one in properties_of(world, "group", "web").objects[0].properties}
@@ -138,7 +132,6 @@ async def test_default_owner_and_time_of_the_last_move_are_shown_after_a_failove
     assert show_group(world, "web").since.startswith("2027-01-15T08:01:00")
 
 
-@pytest.mark.conformance("RS-10")
 @pytest.mark.parametrize("named", ["a", "b", "x", "y"])
 async def test_resource_moves_to_another_group_together_with_all_connected_resources(
     world: NodeInMemory, named: str
@@ -158,7 +151,6 @@ async def test_offline_resource_stays_offline_after_it_moves_to_an_online_group(
     assert (show_resource(world, "c").desired_state, show_resource(world, "z").desired_state) == ("offline", "online")
 
 
-@pytest.mark.conformance("RS-09")
 async def test_resource_can_change_its_group_only_if_both_are_on_the_same_active_node(world: NodeInMemory) -> None:
     await world.assign("mail", 2, number=2)
     assert await refused(world, regroup(world, "c", "mail")) == ["groups_on_different_nodes"]
@@ -181,18 +173,16 @@ async def test_resource_that_runs_or_should_run_cannot_move_to_another_group(wor
     assert await refused(world, regroup(world, "d", "male")) == ["name_unknown", "name_unknown"]
 
 
-@pytest.mark.conformance("EV-03")
 async def test_new_dependencies_and_new_possible_owners_are_reported_as_events(world: NodeInMemory) -> None:
     for change in (
         ResourceChange(depends_on="[y]"),
         ResourceChange(possible_owners=("node1", "node2")),
     ):
         before = len(world.recent_events(1000))
-        await run(world, lambda v, o, change=change: resource_writing.change_resource(v, "c", change, o))  # type: ignore[misc]
+        await run(world, lambda v, o, change=change: resource_writing.change_resource(v, "c", change, o))
         assert events_since(world, before) == [("resource_changed", "c")]
 
 
-@pytest.mark.conformance("PP-12")
 async def test_property_changes_are_reported_as_events_for_every_class_of_objects(world: NodeInMemory) -> None:
     await world.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))))
     before = len(world.recent_events(1000))
@@ -212,7 +202,6 @@ async def test_property_changes_are_reported_as_events_for_every_class_of_object
     assert events_since(world, before) == [("resource_deleted", "c")]
 
 
-@pytest.mark.conformance("PP-12")
 async def test_property_changes_of_group_sets_and_interfaces_are_reported_as_events(world: NodeInMemory) -> None:
     await world.put((keys.SPEC_NETWORK + "n1", NetworkSpec(id="n1", name="a", prefixes=("127.0.1.0/24",))))
     await run(world, lambda v, o: group_sets.create_group_set(v, GroupSetRequest(name="tier"), o))
@@ -223,7 +212,6 @@ async def test_property_changes_of_group_sets_and_interfaces_are_reported_as_eve
     assert events_since(world, before) == [("set_changed", "tier"), ("network_property", "a")]
 
 
-@pytest.mark.conformance("RS-07")
 async def test_resource_that_all_nodes_must_delete_cannot_be_deleted_if_a_node_is_down(world: NodeInMemory) -> None:
     kind = "misbehaving_types:HearsEverything"
     for name in ("all", "none"):
@@ -245,7 +233,7 @@ async def test_resource_that_all_nodes_must_delete_cannot_be_deleted_if_a_node_i
 
 
 def copy(world: NodeInMemory, original: str, **request: object) -> Command:
-    made = CopyRequest(**request)  # type: ignore[arg-type]
+    made = CopyRequest(**request)
     return lambda v, o: copying.copy_resource(v, original, made, o)
 
 
@@ -261,7 +249,6 @@ async def prepare_copying(world: NodeInMemory) -> None:
     await run(world, lambda v, o: checkpoints.add_checkpoint(v, "a", point, o))
 
 
-@pytest.mark.conformance("RS-14")
 async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: NodeInMemory) -> None:
     await prepare_copying(world)
     await run(world, lambda v, o: groups.start_group(v, "web", o))
@@ -283,7 +270,6 @@ async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: No
     assert show_resource(world, "a").desired_state == "online"
 
 
-@pytest.mark.conformance("RS-14")
 async def test_copy_of_a_resource_in_another_group_includes_all_its_dependencies(world: NodeInMemory) -> None:
     await prepare_copying(world)
     await run(world, copy(world, "a", name="m", group="mail", names={"y": "other y"}))
@@ -332,7 +318,6 @@ class _Single:
         return tuple(name for name in self.names() if text in name)
 
 
-@pytest.mark.conformance("RS-04", "RT-22")
 async def test_second_resource_is_refused_if_its_type_allows_only_one_instance(world: NodeInMemory) -> None:
     async def second(characteristic: TypeCharacteristic, group: str) -> list[str]:
         request = NewResource(

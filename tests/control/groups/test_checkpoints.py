@@ -1,4 +1,4 @@
-"""Commands on checkpoints, and their saved content in deletions, backups and restores (behaviours 02 §9.2)."""
+"""Commands on checkpoints, and their saved content in deletions, backups and restores."""
 
 from __future__ import annotations
 
@@ -82,7 +82,6 @@ async def test_removal_of_a_checkpoint_also_deletes_a_save_that_has_just_begun(w
     assert await kept(world) == []
 
 
-@pytest.mark.conformance("CK-04")
 async def test_checkpoint_cannot_be_added_twice_nor_removed_if_it_does_not_exist(
     world: NodeInMemory,
 ) -> None:
@@ -135,7 +134,6 @@ async def test_nested_checkpoint_is_refused_but_in_another_resource_it_is_a_warn
     assert [problem.code for problem in done.warnings] == ["checkpoint_shared"]
 
 
-@pytest.mark.conformance("CK-05")
 async def test_saved_content_is_deleted_with_its_checkpoint_resource_or_group(world: NodeInMemory) -> None:
     await add(world)
     await save(world)
@@ -165,7 +163,6 @@ async def test_checkpoint_list_shows_the_last_save_and_the_status_names_a_failed
     assert "/srv/site/state of resource site is not saved: too large" in problem.what
 
 
-@pytest.mark.conformance("DB-07")
 async def test_restore_brings_back_checkpoints_with_their_saved_content(world: NodeInMemory) -> None:
     await add(world)
     await add(world, "/srv/key", secret=True)

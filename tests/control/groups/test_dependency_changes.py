@@ -54,26 +54,22 @@ async def test_dependency_expression_stays_valid_after_a_part_is_added_or_remove
     assert show_dependencies(world, "db").expression == ""
 
 
-@pytest.mark.conformance("DP-05")
 async def test_dependency_that_already_exists_cannot_be_added_again(world: NodeInMemory) -> None:
     assert await refused(world, add(world, "site", "db")) == ["dependency_already_exists"]
     assert await refused(world, add(world, "db", "D1")) == ["dependency_already_exists"], "an alternative is there too"
 
 
-@pytest.mark.conformance("DP-06")
 async def test_dependency_that_does_not_exist_cannot_be_removed(world: NodeInMemory) -> None:
     assert await refused(world, remove(world, "site", "d1")) == ["dependency_not_found"], "an indirect one is none"
     assert await refused(world, remove(world, "sight", "d3")) == ["name_unknown", "name_unknown"]
 
 
-@pytest.mark.conformance("DP-03", "DP-04")
 async def test_circular_dependency_and_dependency_on_another_group_are_refused(world: NodeInMemory) -> None:
     assert await refused(world, add(world, "d1", "site")) == ["circular_dependency"]
     assert await refused(world, add(world, "d1", "d1")) == ["circular_dependency"]
     assert await refused(world, add(world, "d1", "box")) == ["dependency_in_other_group"]
 
 
-@pytest.mark.conformance("DP-15")
 async def test_can_depend_reports_if_a_dependency_is_possible_and_changes_nothing(world: NodeInMemory) -> None:
     before = world.engine.engine.revision
     change_context = new_change_context(world, "ann", "")
@@ -90,7 +86,6 @@ async def test_can_depend_reports_if_a_dependency_is_possible_and_changes_nothin
     assert show_dependencies(world, "addr").depends_on == ()
 
 
-@pytest.mark.conformance("DP-16", "DP-09")
 async def test_dependency_view_lists_only_direct_dependencies_by_name_and_by_id(world: NodeInMemory) -> None:
     ids = {known.record.name: known.record.id for known in world.view.resources.values()}
     found = show_dependencies(world, "db")

@@ -1,4 +1,4 @@
-"""Maintenance of groups, nodes and the cluster; queued moves; group sets (behaviours 03 §10 and §13)."""
+"""Maintenance of groups, nodes and the cluster; queued moves; group sets."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 
 def maintain(kind: str, name: str, **given: object) -> Command:
-    request = ClusterMaintenanceRequest(**given)  # type: ignore[arg-type]
+    request = ClusterMaintenanceRequest(**given)
     if kind == "cluster":
         return lambda v, o: maintenance.set_cluster_maintenance(v, request, o)
     command = maintenance.set_group_maintenance if kind == "group" else maintenance.set_node_maintenance
@@ -41,7 +41,7 @@ def maintain(kind: str, name: str, **given: object) -> Command:
 
 
 def move(**request: object) -> Command:
-    return lambda v, o: moving.move_group(v, "web", MoveRequest(**request), o)  # type: ignore[arg-type]
+    return lambda v, o: moving.move_group(v, "web", MoveRequest(**request), o)
 
 
 def cancel(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
@@ -49,7 +49,7 @@ def cancel(view: ClusterView, change_context: ChangeContext) -> Transaction[Chan
 
 
 async def make_set(world: NodeInMemory, name: str, **request: object) -> ChangeResult:
-    made = GroupSetRequest(name=name, **request)  # type: ignore[arg-type]
+    made = GroupSetRequest(name=name, **request)
     return await run(world, lambda v, o: group_sets.create_group_set(v, made, o))
 
 
@@ -149,7 +149,6 @@ async def test_group_set_is_refused_with_all_errors_together(world: NodeInMemory
     }
 
 
-@pytest.mark.conformance("PR-11")
 async def test_group_cannot_depend_on_itself_through_groups_or_group_sets(world: NodeInMemory) -> None:
     await make_set(world, "databases", groups=("db",))
     assert await refused(world, depend("db", "[databases]")) == {"circular_dependency"}

@@ -23,7 +23,7 @@ from quorate.schema.resources import ResourceChange
 
 
 def manifest(name: str, **fields: object) -> Manifest:
-    return Manifest(name=name, display_name=name, description="For tests.", **fields)  # type: ignore[arg-type]
+    return Manifest(name=name, display_name=name, description="For tests.", **fields)
 
 
 DISK = manifest("disk", resource_class=ResourceClass.STORAGE, timeouts=Timeouts(is_alive_poll_interval_ms=7_000))
@@ -106,7 +106,6 @@ async def online(world: NodeInMemory) -> list[str]:
     return []
 
 
-@pytest.mark.conformance("DP-13")
 async def test_group_cannot_come_online_if_a_resource_lacks_a_required_dependency(world: NodeInMemory) -> None:
     world.types = Types()
     await make(world, "d", "disk")
@@ -120,7 +119,6 @@ async def test_group_cannot_come_online_if_a_resource_lacks_a_required_dependenc
     assert await online(world) == []
 
 
-@pytest.mark.conformance("DP-14")
 @pytest.mark.parametrize(("kind", "sufficient"), [("disk", True), ("volume", True), ("name", False)])
 async def test_any_type_of_the_required_class_is_sufficient_as_a_dependency(
     world: NodeInMemory, kind: str, sufficient: bool
@@ -133,7 +131,6 @@ async def test_any_type_of_the_required_class_is_sufficient_as_a_dependency(
     assert await online(world) == ([] if sufficient else ["required_dependency_missing resource.s.depends_on"])
 
 
-@pytest.mark.conformance("ST-06")
 async def test_group_cannot_come_online_if_a_resource_lacks_a_required_property(world: NodeInMemory) -> None:
     """A newer release of a resource type can require a property that older resources lack."""
     types = world.types = Types()
@@ -143,7 +140,6 @@ async def test_group_cannot_come_online_if_a_resource_lacks_a_required_property(
     assert await online(world) == ["property_required resource.n.dns_name"]
 
 
-@pytest.mark.conformance("FR-15")
 async def test_poll_intervals_that_are_not_set_come_from_the_resource_type(world: NodeInMemory) -> None:
     world.types = Types()
     await make(world, "d", "disk")

@@ -1,4 +1,4 @@
-"""Maintenance of one resource: refusals, views, events and its end (behaviours 03 §14.2)."""
+"""Maintenance of one resource: refusals, views, events and its end."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def refused(world: NodeInMemory, command: Command, reason: str = "") -> li
 
 
 def maintain(world: NodeInMemory, name: str = "db", **request: object) -> Command:
-    made = MaintenanceRequest(**request)  # type: ignore[arg-type]
+    made = MaintenanceRequest(**request)
     return lambda v, o: set_resource_maintenance(v, name, made, o)
 
 
@@ -83,7 +83,6 @@ async def test_maintenance_requires_an_online_resource_of_a_type_that_supports_i
     assert not (await run(world, maintain(world, "db", on=False))).changed
 
 
-@pytest.mark.conformance("SP-07")
 async def test_start_and_end_of_resource_maintenance_are_shown_and_recorded(world: NodeInMemory) -> None:
     done = await run(world, maintain(world, for_s=60), "new disks")
     assert wait.until_resource_maintenance(done.id, on=True)(world.view) == "pending"
@@ -110,7 +109,6 @@ async def test_start_and_end_of_resource_maintenance_are_shown_and_recorded(worl
     }
 
 
-@pytest.mark.conformance("SP-06")
 @pytest.mark.parametrize("what", ["failover", "restart of the node", "offline", "group offline", "time"])
 async def test_resource_maintenance_ends_after_a_failover_restart_offline_or_timeout(
     world: NodeInMemory, what: str

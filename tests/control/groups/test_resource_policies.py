@@ -49,11 +49,11 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 async def make(
     world: NodeInMemory, name: str, common: dict[str, PropertyValue] | None = None, **fields: object
 ) -> ChangeResult:
-    return await make_resource(world, name, common=common or {}, **fields)  # type: ignore[arg-type]
+    return await make_resource(world, name, common=common or {}, **fields)
 
 
 async def change(world: NodeInMemory, name: str, **fields: object) -> ChangeResult:
-    request = ResourceChange(**fields)  # type: ignore[arg-type]
+    request = ResourceChange(**fields)
     return await run(
         world, lambda view, change_context: resource_writing.change_resource(view, name, request, change_context)
     )
@@ -239,20 +239,18 @@ async def test_group_stays_online_if_a_resource_that_is_not_critical_fails(world
     assert show_group(world, "web").state == "failed"
 
 
-@pytest.mark.conformance("ST-13")
 @pytest.mark.parametrize(("state", "shown"), [("cannot_here", "offline"), ("cannot_anywhere", "failed")])
 async def test_resource_is_offline_if_it_cannot_run_on_its_node_and_failed_if_on_no_node(
     world: NodeInMemory, state: str, shown: str
 ) -> None:
     await make(world, "app")
     await run_group(world)
-    await report(world, app=ResourceStatus(state=state, detail="no link", exhausted=True))  # type: ignore[arg-type]
+    await report(world, app=ResourceStatus(state=state, detail="no link", exhausted=True))
     found = show_resource(world, "app")
     assert (found.state, found.reported, found.detail) == (shown, state, "no link")
     assert show_group(world, "web").state == shown
 
 
-@pytest.mark.conformance("FR-21")
 async def test_failures_are_counted_for_this_node_and_others_until_they_are_cleared(world: NodeInMemory) -> None:
     await make(world, "app")
     await make(world, "log")
@@ -271,7 +269,6 @@ async def test_failures_are_counted_for_this_node_and_others_until_they_are_clea
     assert show_resource(world, "app").failures.other_nodes == 0
 
 
-@pytest.mark.conformance("FR-13")
 @pytest.mark.parametrize("requested", [True, False], ids=["requested", "real"])
 async def test_requested_failure_is_counted_and_handled_like_a_real_one(world: NodeInMemory, requested: bool) -> None:
     made = await make(world, "app", {"restart_threshold": 1})
@@ -320,7 +317,6 @@ async def fail(world: NodeInMemory, name: str) -> ChangeResult:
 LOCKED = ResourceStatus(state="online", flags=ResourceFlags(locked="a snapshot is made"))
 
 
-@pytest.mark.conformance("SP-01", "SP-02", "SP-03")
 async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_ignored(world: NodeInMemory) -> None:
     await make(world, "disk")
     await make(world, "db", depends_on="[disk]")
@@ -355,7 +351,6 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
 NEVER_ONLINE = "it has not been online yet with its current configuration"
 
 
-@pytest.mark.conformance("SP-08")
 async def test_failure_inside_a_resource_restarts_it_only_if_it_should_recover(
     world: NodeInMemory,
 ) -> None:

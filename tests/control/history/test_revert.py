@@ -58,11 +58,11 @@ async def make_group(world: NodeInMemory) -> None:
             name=name, group="web", type="generic_application", depends_on=needs, possible_owners=("node1", "node2"),
             properties={"command_line": "/bin/sleep 9", "user": "root"},
         )  # fmt: skip
-        await run(world, lambda v, o, new=new: resource_writing.create_resource(v, new, o))  # type: ignore[misc]
+        await run(world, lambda v, o, new=new: resource_writing.create_resource(v, new, o))
 
 
 async def set_resource(world: NodeInMemory, author: str = "ann", **fields: object) -> None:
-    request = ResourceChange(**fields)  # type: ignore[arg-type]
+    request = ResourceChange(**fields)
     await run(world, lambda v, o: resource_writing.change_resource(v, "site", request, o), author)
 
 
@@ -149,7 +149,7 @@ async def test_revert_restores_deleted_objects_and_deletes_created_ones(world: N
     assert "still_in_use" in await refused(world, made.id)
     await revert(world, deletion)  # the objects exist already: nothing changes
     for name in ("site", "addr"):
-        await run(world, lambda v, o, name=name: resources.delete_resource(v, name, o, drop_dependencies=False))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: resources.delete_resource(v, name, o, drop_dependencies=False))
     await revert(world, made.id)
     assert not world.view.groups
 
@@ -224,7 +224,7 @@ async def test_revert_restores_group_sets_and_dependencies_of_groups(world: Node
         GroupSetRequest(name="storage", startup_count=1),
         GroupSetRequest(name="databases", groups=("db",), depends_on="[storage]", description="both"),
     ):
-        await run(world, lambda v, o, request=request: group_sets.create_group_set(v, request, o))  # type: ignore[misc]
+        await run(world, lambda v, o, request=request: group_sets.create_group_set(v, request, o))
     await run(world, lambda v, o: group_sets.change_group_set(v, "databases", GroupSetRequest(is_global=True), o))
     is_global = await newest(world)
     await run(world, lambda v, o: groups.delete_group(v, "db", o, with_resources=False))
@@ -264,7 +264,7 @@ async def test_revert_restores_parameters_of_fence_devices_but_not_secrets(world
 
 async def test_revert_restores_quorum_settings(world: NodeInMemory) -> None:
     async def change(**settings: object) -> None:
-        request = QuorumRequest(**settings)  # type: ignore[arg-type]
+        request = QuorumRequest(**settings)
         await run(world, lambda v, o: quorum.set_quorum(v, request, (), o))
 
     first = world.view.quorum_spec

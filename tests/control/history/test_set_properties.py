@@ -48,7 +48,6 @@ async def set_all(world: NodeInMemory, *objects: ObjectPropertiesRequest) -> Cha
     return await run(world, lambda v, o: set_properties(v, request, o))
 
 
-@pytest.mark.conformance("PP-08")
 async def test_one_command_sets_properties_of_several_classes_in_one_transaction(world: NodeInMemory) -> None:
     before = world.engine.engine.revision
     done = await set_all(
@@ -77,7 +76,6 @@ async def test_one_command_sets_properties_of_several_classes_in_one_transaction
     assert view.networks["n1"].record.interface_descriptions == {1: "left port"}
 
 
-@pytest.mark.conformance("PP-08", "PP-02", "PP-03")
 async def test_nothing_changes_and_all_errors_are_reported_if_one_property_is_wrong(world: NodeInMemory) -> None:
     before = world.engine.engine.revision
     with pytest.raises(Refused) as caught:

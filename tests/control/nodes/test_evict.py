@@ -52,7 +52,7 @@ async def test_eviction_is_refused_without_force_if_a_group_cannot_leave_the_nod
     await make_group(world)
     await world.assign("web", 3)
     for name in ("node1", "node2"):
-        await run(world, lambda v, o, name=name: nodes.pause_node(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: nodes.pause_node(v, name, o))
     assert await refused(world, evict()) == {"group_stays"}
     forced = await run(world, evict(force=True))
     assert [problem.code for problem in forced.warnings] == ["group_stays_behind"]
@@ -77,7 +77,7 @@ async def test_status_reports_a_waiting_eviction_and_resuming_the_node_cancels_i
     await world.assign("web", 3)
     await run(world, evict())
     for name in ("node1", "node2"):
-        await run(world, lambda v, o, name=name: nodes.pause_node(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: nodes.pause_node(v, name, o))
     assert "eviction_waits_for_group" in {problem.code for problem in cluster_status(world).problems}
     assert until_node_evicted(3)(world.view) == "failed"
     await run(world, lambda v, o: nodes.resume_node(v, "node3", ResumeRequest(), o))
@@ -108,7 +108,6 @@ async def test_eviction_is_refused_if_the_store_would_lose_its_majority(world: N
     await run(world, evict("node2"))
 
 
-@pytest.mark.conformance("ND-17")
 async def test_last_node_of_a_cluster_cannot_be_evicted(tmp_path: Path) -> None:
     async with faces_world(tmp_path, nodes=1) as world:
         assert await refused(world, evict("node1")) == {"last_node"}
@@ -144,7 +143,6 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.JoinResul
     )
 
 
-@pytest.mark.conformance("CF-18")
 async def test_machine_cannot_join_until_the_delay_after_an_eviction_is_over(world: NodeInMemory) -> None:
     evicted_node = EvictedNode(node=9, name="node9", at="08:00", at_s=world.now_s - 20.0)
     await world.put((f"{keys.EVICTED_NODE}9", evicted_node))
@@ -197,7 +195,6 @@ async def test_two_simultaneous_commands_cannot_give_the_same_name_to_two_nodes(
     assert not (await world.store.commit(change.guards, change.writes)).succeeded
 
 
-@pytest.mark.conformance("CF-16")
 async def test_cluster_stop_tells_every_active_node_to_stop_in_one_transaction(world: NodeInMemory) -> None:
     await world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a")))
     before = world.engine.engine.revision

@@ -56,7 +56,7 @@ def asked(secret: str, **fields: object) -> WitnessJoinRequest:
         "certificate_request": "",
         "release": PROTOCOL_RELEASE,
     }
-    return WitnessJoinRequest(secret=secret, **{**known, **fields})  # type: ignore[arg-type]
+    return WitnessJoinRequest(secret=secret, **{**known, **fields})
 
 
 async def refusal(world: NodeInMemory, request: WitnessJoinRequest, key_hash: str | None = "hash") -> list[str]:
@@ -153,7 +153,6 @@ async def test_quorum_settings_with_an_impossible_witness_are_refused(
     assert world.engine.engine.revision == before
 
 
-@pytest.mark.conformance("QU-31")
 async def test_witness_counts_as_up_while_at_least_one_active_node_reaches_it(world: NodeInMemory) -> None:
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=WHERE, votes=1, member="a1")
     incarnations = {node: known.record.incarnation for node, known in world.view.authority.up().items()}

@@ -26,11 +26,10 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             await make_group(made, name)
             await make_resource(made, f"{name}-program", group=name)
             await made.assign(name, 1)
-            await run(made, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
+            await run(made, lambda v, o, name=name: start_group(v, name, o))
         yield made
 
 
-@pytest.mark.conformance("AP-12")
 async def test_a_move_and_a_drain_are_listed_with_their_ids_and_cancelled_by_them(world: NodeInMemory) -> None:
     await run(world, lambda v, o: pause_node(v, "node2", o))
     moved = await run(world, lambda v, o: move_group(v, "web", MoveRequest(to="node2", queue=True), o))
@@ -39,7 +38,7 @@ async def test_a_move_and_a_drain_are_listed_with_their_ids_and_cancelled_by_the
     assert (move.id, move.verb, move.kind, move.name, move.to) == (moved.operation, "move", "group", "web", "node2")
     assert (drain.id, drain.verb, drain.kind, drain.name) == (drained.operation, "drain", "node", "node1")
     for operation in (drain, move):
-        await run(world, lambda v, o, known=operation.id: cancel_operation(v, known, o))  # type: ignore[misc]
+        await run(world, lambda v, o, known=operation.id: cancel_operation(v, known, o))
     assert list_operations(world).operations == ()
     cancelled = world.view.intent(world.group_id("web")).move
     assert cancelled is not None

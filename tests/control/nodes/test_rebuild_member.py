@@ -23,7 +23,7 @@ from quorate.schema.nodes import RebuildMemberRequest
 
 
 async def report_member(world: NodeInMemory, node: int, **fields: object) -> None:
-    status = EtcdMemberStatus(node=node, incarnation=f"{node}.a", **fields)  # type: ignore[arg-type]
+    status = EtcdMemberStatus(node=node, incarnation=f"{node}.a", **fields)
     await world.put((keys.node_status_key(node, "store"), status))
 
 

@@ -43,7 +43,7 @@ async def three(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 def status(
     node: int, seen_holder: int = WITNESS_ALLOWS_EITHER_NODE, *, record_opened: bool = True, **fields: object
 ) -> tuple[str, QuorumStorageStatus]:
-    told = QuorumStorageStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
+    told = QuorumStorageStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)
     return keys.node_status_key(node, "quorum"), told
 
 
@@ -92,7 +92,7 @@ async def test_either_of_two_nodes_may_fail_while_the_light_witness_permits_both
 async def test_status_explains_why_the_light_witness_cannot_help(
     two: NodeInMemory, told: dict[str, object], says: str
 ) -> None:
-    await two.put((keys.SPEC_QUORUM, SPEC), status(1, **told), status(2, **told))  # type: ignore[arg-type]
+    await two.put((keys.SPEC_QUORUM, SPEC), status(1, **told), status(2, **told))
     problems = {p.code: p.what for p in cluster_status(two).problems}
     assert says in problems["light_witness_trouble"]
     assert says in " ".join(show_quorum(two).sentences)

@@ -102,7 +102,6 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
         assert told() == ["quarantine_suspended"], "the quorum needs the node"
 
 
-@pytest.mark.conformance("ND-20")
 async def test_clear_quarantine_ends_the_quarantine_of_a_node_immediately(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
         failures = NodeFailureHistory(last_counted="3.a", failures=(world.now_s,) * quarantine_threshold(world.view))

@@ -81,7 +81,7 @@ REFERENCE = {
     "interface": """
         Name Id Adapter AdapterId Address IPv4Addresses IPv6Addresses DhcpEnabled Description Network Node State""",
 }
-"""Every property of Windows Server Failover Clustering (WSFC; behaviours 05 §1 to §7), with equal defaults."""
+"""Every property of Windows Server Failover Clustering (WSFC), with equal defaults."""
 
 
 @pytest.fixture
@@ -128,7 +128,6 @@ async def refused(world: NodeInMemory, kind: str, given: Given) -> list[str]:
 SETTABLE = ("cluster", "node", "group", "resource", "network", "set", "interface")
 
 
-@pytest.mark.conformance("PP-01")
 @pytest.mark.parametrize("kind", REFERENCE)
 def test_every_wsfc_property_exists_with_its_default_or_has_a_reason_why_not(kind: str) -> None:
     defined = PROPERTY_SCHEMAS[kind]
@@ -141,7 +140,6 @@ def test_every_wsfc_property_exists_with_its_default_or_has_a_reason_why_not(kin
             assert str(found.default) == default, name
 
 
-@pytest.mark.conformance("PP-01")
 async def test_new_group_and_new_resource_have_the_default_properties(world: NodeInMemory) -> None:
     group, resource = show_group(world, "web"), show_resource(world, "site")
     assert group.properties == {d.name: d.default for d in GROUP_SCHEMA.settable}
@@ -156,7 +154,6 @@ async def test_new_group_and_new_resource_have_the_default_properties(world: Nod
         assert (list(shown) if isinstance(shown, tuple) else shown) == wanted, definition.name
 
 
-@pytest.mark.conformance("PP-02")
 @pytest.mark.parametrize("kind", [kind for kind in SETTABLE if kind != "interface"])  # it has no number
 async def test_every_number_outside_its_range_is_refused(world: NodeInMemory, kind: str) -> None:
     numbers = [
@@ -170,7 +167,6 @@ async def test_every_number_outside_its_range_is_refused(world: NodeInMemory, ki
             assert await refused(world, kind, {definition.name: value}) == ["property_range"], definition.name
 
 
-@pytest.mark.conformance("PR-03")
 async def test_priority_of_a_group_is_between_0_and_4999(world: NodeInMemory) -> None:
     await change(world, "group", {"Priority": 0})
     assert await refused(world, "group", {"Priority": -1}) == ["property_range"]
@@ -179,7 +175,6 @@ async def test_priority_of_a_group_is_between_0_and_4999(world: NodeInMemory) ->
     assert next(iter(world.view.groups.values())).record.priority == 4999
 
 
-@pytest.mark.conformance("PP-03")
 @pytest.mark.parametrize("kind", SETTABLE)
 async def test_read_only_property_cannot_be_set_under_any_of_its_names(world: NodeInMemory, kind: str) -> None:
     for definition in PROPERTY_SCHEMAS[kind].read_only:
@@ -197,7 +192,6 @@ async def test_all_errors_in_properties_are_reported_together_and_nothing_change
     ]  # fmt: skip
 
 
-@pytest.mark.conformance("PP-05")
 async def test_cleared_property_returns_to_its_default(world: NodeInMemory) -> None:
     given: dict[str, PropertyValue] = {"priority": 10, "demand": ["mem=1"], "sticky": False, "PreferredSite": "north"}
     await change(world, "group", given)
@@ -209,7 +203,6 @@ async def test_cleared_property_returns_to_its_default(world: NodeInMemory) -> N
     assert (common["is_alive_poll_interval_ms"], common["restart_delay_ms"]) == (60_000, 0)
 
 
-@pytest.mark.conformance("PP-09")
 async def test_list_property_keeps_its_order_and_quantities_keep_their_names(world: NodeInMemory) -> None:
     await change(
         world, "group", {"AntiAffinityClassNames": ["zebra", "ant", "Mole"], "demand": ["memory_mib=2048", "cpu=2"]}
@@ -231,7 +224,6 @@ async def test_malformed_quantities_are_refused(world: NodeInMemory, value: list
     assert await refused(world, "node", {"capacity": value}) == [code]
 
 
-@pytest.mark.conformance("PP-13")
 async def test_poll_interval_of_0_is_refused(world: NodeInMemory) -> None:
     given: Given = {"LooksAlivePollInterval": 0, "IsAlivePollInterval": 0}
     assert await refused(world, "resource", given) == ["property_range", "property_range"]

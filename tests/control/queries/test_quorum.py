@@ -40,7 +40,7 @@ async def two(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 
 async def with_disk(world: NodeInMemory, holder: int = 1, **fields: object) -> None:
     """Add a quorum resource that votes. Every node sees which node controls its storage."""
-    spec = QuorumSpec(model="node_and_disk_majority", kind="directory", path=PATH, votes=1, member="a1", **fields)  # type: ignore[arg-type]
+    spec = QuorumSpec(model="node_and_disk_majority", kind="directory", path=PATH, votes=1, member="a1", **fields)
     statuses = [
         (
             keys.node_status_key(node, "quorum"),
@@ -84,7 +84,6 @@ def losses(shown: QuorumView) -> dict[str, str]:
     return {voter.name: voter.quorum_if_lost for voter in shown.voters}
 
 
-@pytest.mark.conformance("QU-31", "QU-02")
 async def test_cluster_with_two_voters_cannot_lose_either_of_them(two: NodeInMemory) -> None:
     shown = show_quorum(two)
     assert (shown.model, shown.type, shown.needed, shown.further_losses) == ("node_majority", 1, 2, 0)
@@ -93,7 +92,6 @@ async def test_cluster_with_two_voters_cannot_lose_either_of_them(two: NodeInMem
     assert "If node1 or node2 is lost, all groups stop." in shown.sentences
 
 
-@pytest.mark.conformance("QU-31")
 @pytest.mark.parametrize(
     ("spec", "number"),
     [
@@ -109,7 +107,6 @@ async def test_quorum_type_is_2_with_a_share_and_3_with_a_storage(
     assert show_quorum(two).type == number
 
 
-@pytest.mark.conformance("QU-03", "QU-04")
 async def test_two_nodes_with_a_quorum_resource_can_lose_one_of_the_three_votes(two: NodeInMemory) -> None:
     await with_disk(two)
     shown = show_quorum(two)
@@ -133,7 +130,6 @@ async def test_witness_host_has_its_own_name_among_the_voters(two: NodeInMemory)
     assert check_voter_loss(two, ("node2", "witness host")).quorum == "lost"
 
 
-@pytest.mark.conformance("QU-15")
 async def test_would_hold_reports_if_the_quorum_survives_a_loss_and_changes_nothing(two: NodeInMemory) -> None:
     await with_disk(two)
     revision = two.view.position.revision
@@ -151,7 +147,6 @@ async def test_quorum_is_lost_with_the_only_node_that_reaches_the_quorum_storage
     assert check_voter_loss(two, ("node2",)).answer == 0
 
 
-@pytest.mark.conformance("QU-16")
 async def test_would_hold_refuses_names_that_do_not_exist(two: NodeInMemory) -> None:
     with pytest.raises(Refused) as reported:
         check_voter_loss(two, ("web", "quorum", ""))
@@ -166,7 +161,6 @@ async def test_would_hold_describes_only_the_first_of_very_many_unknown_names(tw
     assert [problem.code for problem in reported.value.problems] == ["name_unknown"] * 10 + ["more_problems"]
 
 
-@pytest.mark.conformance("QU-11")
 async def test_new_quorum_model_is_recorded_immediately_and_waits_for_its_storage(
     two: NodeInMemory,
 ) -> None:

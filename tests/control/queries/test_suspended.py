@@ -28,7 +28,7 @@ async def suspended(world: NodeInMemory) -> NodeInMemory:
         spec = replace(world.view.resources[made.id].record, can_be_suspended=name != "strict")
         await world.put((keys.SPEC_RESOURCE + made.id, spec))
         await world.assign(name, owner)
-        await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: start_group(view, name, context))
         await world.report_desired_states(name)
     world.view.observed = replace(
         world.view.observed, suspended_nodes=frozenset({2}), suspended_groups=frozenset({world.group_id("calm")})

@@ -93,14 +93,12 @@ def test_starting_node_suspects_nobody_until_its_sentinel_stops_acknowledging() 
     assert world.formation.withholds_acks
 
 
-@pytest.mark.conformance("CF-01")
 def test_node_does_not_form_a_cluster_while_it_hears_an_acting_coordinator() -> None:
     world = World()
     world.heard = (PeerObservation(Peer(2, "2.a"), epoch=3, up=True, acting=True, silent=False),)
     assert world.step(10.0) == []
 
 
-@pytest.mark.conformance("CF-01")
 def test_node_forms_the_cluster_only_when_the_wait_after_its_suspicion_is_over() -> None:
     world = World()
     world.step(FAST_TIMINGS.suspicion_s)

@@ -104,7 +104,7 @@ def test_remedy_for_a_cut_does_not_depend_on_the_order_of_reports(
 ) -> None:
     nodes, leader, rows = matrix
     shuffled = list(rows.items())
-    chance.shuffle(shuffled)  # type: ignore[attr-defined]
+    chance.shuffle(shuffled)
     assert choose_partition_remedy(leader, nodes, dict(shuffled), {}) == choose_partition_remedy(
         leader, nodes, rows, {}
     )

@@ -32,7 +32,6 @@ PLACES = st.builds(
 ADDRESSES = st.dictionaries(st.sampled_from(("a", "b", "c", "d")), st.uuids().map(str), max_size=3)
 
 
-@pytest.mark.conformance("MB-02")
 @pytest.mark.parametrize(
     ("one", "other", "reach"),
     [

@@ -13,7 +13,7 @@ L = DEFAULT_TIMINGS.lease_s
 def member(**more: object) -> Lease:
     lease = Lease(1, DEFAULT_TIMINGS, 0.0)
     fields: dict[str, object] = {"serial": 1, "incarnation": "1.a", "up": True, "epoch": 4, "coordinator": 2}
-    lease.apply_order(SentinelDesiredState(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
+    lease.apply_order(SentinelDesiredState(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)
     return lease
 
 

@@ -24,7 +24,7 @@ def reported(state: ResourceStatus, **spec: object) -> Cluster:
     """Return a cluster in which node 1 reports this state of the resource `r`."""
     cluster = Cluster()
     cluster.group()
-    cluster.resource("r", **spec)  # type: ignore[arg-type]
+    cluster.resource("r", **spec)
     cluster.assigned(1)
     cluster.status(resources={"r": state})
     return cluster

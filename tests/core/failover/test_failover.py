@@ -1,4 +1,4 @@
-"""Test when a group moves to another node (behaviours 03 §8 to §10)."""
+"""Test when a group moves to another node."""
 
 from __future__ import annotations
 
@@ -19,14 +19,13 @@ FAILED = Reason(code="resource_failed_for_good", subject="r")
 
 def owned(owner: int, nodes: int = 3, **spec: object) -> Cluster:
     cluster = Cluster(nodes)
-    cluster.group(**spec)  # type: ignore[arg-type]
+    cluster.group(**spec)
     cluster.resource("r")
     cluster.assigned(owner)
     cluster.status()
     return cluster
 
 
-@pytest.mark.conformance("GR-08")
 def test_a_new_group_gets_an_owner() -> None:
     cluster = Cluster()
     cluster.group(online=False)
@@ -48,7 +47,6 @@ def test_group_stays_on_its_node_if_nothing_has_changed() -> None:
     assert owned(1).decide() is None
 
 
-@pytest.mark.conformance("FO-01", "ND-22")
 def test_group_fails_over_immediately_when_its_node_is_lost() -> None:
     cluster = owned(3)
     cluster.member(3, up=False)
@@ -66,7 +64,6 @@ def test_group_gets_a_new_assignment_when_its_owner_has_restarted() -> None:
     assert made.incarnation != "2.a"
 
 
-@pytest.mark.conformance("FO-02")
 def test_failover_goes_to_the_next_preferred_owner() -> None:
     cluster = owned(2, preferred_owners=(1, 2, 3))
     cluster.status(gives_up=FAILED)
@@ -74,7 +71,6 @@ def test_failover_goes_to_the_next_preferred_owner() -> None:
     assert (made.phase, made.to) == ("stop", 3)
 
 
-@pytest.mark.conformance("FO-03")
 def test_failover_from_the_last_preferred_owner_that_is_up_goes_to_the_first() -> None:
     cluster = owned(2, preferred_owners=(1, 2, 3))
     cluster.member(3, up=False)
@@ -82,7 +78,6 @@ def test_failover_from_the_last_preferred_owner_that_is_up_goes_to_the_first() -
     assert cluster.carry_out().to == 1
 
 
-@pytest.mark.conformance("FO-02", "FO-03")
 @pytest.mark.parametrize(("lost", "owner"), [((2,), 3), ((2, 3), 1)])
 def test_group_of_a_lost_node_goes_to_the_next_preferred_owner_that_is_up(lost: tuple[int, ...], owner: int) -> None:
     cluster = owned(2, nodes=4, preferred_owners=(1, 2, 3))
@@ -91,7 +86,6 @@ def test_group_of_a_lost_node_goes_to_the_next_preferred_owner_that_is_up(lost: 
     assert cluster.carry_out().owner == owner
 
 
-@pytest.mark.conformance("FO-04")
 def test_group_fails_over_only_to_a_possible_owner_of_all_its_resources() -> None:
     cluster = owned(3, preferred_owners=(1, 2))
     cluster.resource("r2", possible_owners=(2, 3))
@@ -102,7 +96,6 @@ def test_group_fails_over_only_to_a_possible_owner_of_all_its_resources() -> Non
     assert Reason(code="not_possible_owner", node=1, subject="r2") in made.reasons
 
 
-@pytest.mark.conformance("FO-05")
 def test_group_of_a_lost_node_keeps_its_owner_if_no_other_node_can_own_it() -> None:
     cluster = owned(3)
     cluster.resource("r2", possible_owners=(3,))
@@ -110,7 +103,6 @@ def test_group_of_a_lost_node_keeps_its_owner_if_no_other_node_can_own_it() -> N
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FO-06")
 def test_moved_group_starts_on_the_target_only_after_the_source_has_stopped_it() -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
@@ -173,7 +165,6 @@ def test_group_fails_over_as_often_as_its_own_threshold_and_period_allow(thresho
     assert cluster.carry_out(wall_s=100.0 + 2 * 3600 + 1).phase == "stop"
 
 
-@pytest.mark.conformance("FO-09")
 @pytest.mark.parametrize("nodes", [2, 3, 5])
 def test_group_may_fail_over_as_often_as_there_are_other_nodes_by_default(nodes: int) -> None:
     cluster = owned(1, nodes=nodes)
@@ -186,21 +177,18 @@ def test_group_may_fail_over_as_often_as_there_are_other_nodes_by_default(nodes:
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FO-10")
 def test_group_with_failover_threshold_0_does_not_fail_over() -> None:
     cluster = owned(1, failover_threshold=0)
     cluster.status(states="failed", gives_up=FAILED)
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FO-16")
 def test_moves_do_not_count_as_failovers() -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2))
     assert cluster.carry_out().failovers == ()
 
 
-@pytest.mark.conformance("FO-15")
 def test_group_without_preferred_owners_fails_over_to_the_node_with_fewest_groups() -> None:
     cluster = owned(3)
     cluster.group("h")
@@ -218,7 +206,6 @@ def test_offline_group_of_a_lost_node_gets_a_new_owner() -> None:
     assert (made.owner, made.phase) == (1, "run")
 
 
-@pytest.mark.conformance("ND-02", "MV-03")
 @pytest.mark.parametrize("how", ["down", "paused", "stopping", "drain"])
 def test_move_to_a_node_that_cannot_take_the_group_is_refused(how: str) -> None:
     cluster = owned(1)
@@ -233,14 +220,12 @@ def test_move_to_a_node_that_cannot_take_the_group_is_refused(how: str) -> None:
     assert decision.finishes_move is not None
 
 
-@pytest.mark.conformance("MV-02")
 def test_move_without_a_target_goes_to_the_most_preferred_other_owner() -> None:
     cluster = owned(1, preferred_owners=(1, 3, 2))
     cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m"))
     assert cluster.carry_out().to == 3
 
 
-@pytest.mark.conformance("ND-07")
 def test_group_moves_to_another_node_when_its_node_is_drained() -> None:
     cluster = owned(1)
     cluster.node(1, paused=True, drain="d1")
@@ -248,14 +233,12 @@ def test_group_moves_to_another_node_when_its_node_is_drained() -> None:
     assert (made.phase, made.to, made.cause, made.drained_from) == ("stop", 2, "drained", 1)
 
 
-@pytest.mark.conformance("ND-08")
 def test_drain_with_a_target_moves_the_group_to_that_node() -> None:
     cluster = owned(1)
     cluster.node(1, paused=True, drain="d1", drain_target=3)
     assert cluster.carry_out().to == 3
 
 
-@pytest.mark.conformance("ND-01")
 def test_a_paused_node_keeps_its_groups() -> None:
     cluster = owned(1)
     cluster.node(1, paused=True)
@@ -269,7 +252,6 @@ def back(cluster: Cluster, node: int) -> None:
     cluster.member(node, incarnation_id="b")
 
 
-@pytest.mark.conformance("FB-03")
 def test_group_fails_back_when_its_preferred_owner_returns() -> None:
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
     back(cluster, 1)
@@ -277,27 +259,23 @@ def test_group_fails_back_when_its_preferred_owner_returns() -> None:
     assert (made.phase, made.to, made.cause) == ("stop", 1, "failback")
 
 
-@pytest.mark.conformance("FB-01")
 def test_group_does_not_fail_back_if_failback_is_not_allowed() -> None:
     cluster = owned(1, preferred_owners=(1,))
     back(cluster, 1)
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FB-02")
 def test_group_without_preferred_owners_does_not_fail_back() -> None:
     cluster = owned(1, auto_failback_type=1)
     back(cluster, 1)
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FB-08")
 def test_group_does_not_fail_back_to_a_less_preferred_owner() -> None:
     cluster = owned(1, preferred_owners=(1, 2), auto_failback_type=1)
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FB-10")
 def test_group_does_not_fail_back_to_a_paused_node() -> None:
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
     back(cluster, 1)
@@ -305,7 +283,6 @@ def test_group_does_not_fail_back_to_a_paused_node() -> None:
     assert cluster.decide() is None
 
 
-@pytest.mark.conformance("FB-10")
 def test_group_does_not_fail_back_to_a_node_that_runs_but_is_not_admitted() -> None:
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
     cluster.member(1, up=False)

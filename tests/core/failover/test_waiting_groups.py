@@ -1,4 +1,4 @@
-"""Test groups that wait: on hold, after a cold start, for a failback window, for people (behaviours 03 §9 to §13)."""
+"""Test groups that wait: on hold, after a cold start, for a failback window, for people."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def owned(owner: int, nodes: int = 3, **spec: object) -> Cluster:
     """Return a cluster whose group has one resource and is online on that node."""
     cluster = Cluster(nodes)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c"))
-    cluster.group(**spec)  # type: ignore[arg-type]
+    cluster.group(**spec)
     cluster.resource("r")
     cluster.assigned(owner)
     cluster.status()
@@ -128,7 +128,6 @@ def test_group_starts_immediately_if_its_node_is_not_awaited_or_somebody_asked(w
     assert cluster.carry_out(wall_s=1001.0).phase == "run"
 
 
-@pytest.mark.conformance("PR-05")
 def test_cold_start_setting_keeps_a_group_offline_until_somebody_asks_for_it() -> None:
     cluster = owned(3, cold_start_setting=1)
     formed(cluster, 1000.0)
@@ -141,7 +140,6 @@ def test_cold_start_setting_keeps_a_group_offline_until_somebody_asks_for_it() -
     assert cluster.carry_out().phase == "run"
 
 
-@pytest.mark.conformance("ST-07")
 def test_group_stays_offline_if_ignore_persistent_state_on_startup_is_set() -> None:
     cluster = owned(3)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", ignore_persistent_state_on_startup=True))
@@ -165,7 +163,6 @@ def test_core_group_is_decided_first_and_starts_although_all_other_groups_stay_o
     assert found == [(CORE_GROUP_ID, "run"), ("a", "hold")]
 
 
-@pytest.mark.conformance("PR-02")
 def test_group_with_priority_0_changes_its_owner_and_starts_only_on_request() -> None:
     cluster = owned(3, priority=0)
     cluster.member(3, up=False)
@@ -283,7 +280,6 @@ def test_room_made_for_a_group_is_not_taken_by_a_group_of_lower_priority() -> No
 # ------------------------------------------------------------------------------------------- failback
 
 
-@pytest.mark.conformance("FB-04", "FB-06")
 @pytest.mark.parametrize(
     ("start", "end", "hours"),
     [
@@ -298,10 +294,9 @@ def test_room_made_for_a_group_is_not_taken_by_a_group_of_lower_priority() -> No
 def test_failback_window_may_pass_midnight_and_needs_both_a_start_and_an_end(
     start: int, end: int, hours: object
 ) -> None:
-    assert [hour for hour in range(24) if is_in_failback_window(start, end, hour)] == sorted(hours)  # type: ignore[call-overload]
+    assert [hour for hour in range(24) if is_in_failback_window(start, end, hour)] == sorted(hours)
 
 
-@pytest.mark.conformance("FB-05")
 def test_group_waits_for_its_failback_window() -> None:
     cluster = owned(2, preferred_owners=(1,), auto_failback_type=1, failback_window_start=22, failback_window_end=6)
     waits = cluster.decision_result(hour=15, next_hour_s=1500.0)
@@ -360,7 +355,6 @@ def test_drained_group_returns_only_if_its_node_is_told_to_take_groups_back() ->
 # ------------------------------------------------------------------------------------------- moves
 
 
-@pytest.mark.conformance("MV-05")
 def test_moved_group_returns_if_it_cannot_come_online_on_the_target() -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, return_on_error=True))
@@ -395,7 +389,6 @@ def test_queued_move_waits_until_the_target_can_take_the_group() -> None:
     assert cluster.carry_out().to == 2
 
 
-@pytest.mark.conformance("MV-09")
 @pytest.mark.parametrize("stopped", [False, True])
 def test_cancelled_move_keeps_the_group_on_its_node(stopped: bool) -> None:
     cluster = owned(1)
@@ -437,7 +430,7 @@ def test_group_that_is_locked_from_moving_fails_over_but_is_not_moved_or_drained
 def with_status(cluster: Cluster, **resource: object) -> None:
     """Record the owner's report about its one resource."""
     now = cluster.view.assignments["g"].record
-    told = ResourceStatus(**{"state": "online", **resource})  # type: ignore[arg-type]
+    told = ResourceStatus(**{"state": "online", **resource})
     made = GroupStatus(group="g", incarnation=now.incarnation, number=now.number, resources={"r": told})
     cluster.put(keys.group_status_key(now.owner, "g"), made)
 

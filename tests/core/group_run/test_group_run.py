@@ -1,4 +1,4 @@
-"""Test how a node runs one group (behaviours 03 §1, §3, §6, §7)."""
+"""Test how a node runs one group."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ONLINE = GroupIntent(persistent_state=True)
 
 
 def spec(name: str, *needs: tuple[str, ...], **more: object) -> ResourceSpec:
-    return ResourceSpec(id=name, name=name, type="t", group="g", depends_on=needs, **more)  # type: ignore[arg-type]
+    return ResourceSpec(id=name, name=name, type="t", group="g", depends_on=needs, **more)
 
 
 class Host:
@@ -54,7 +54,7 @@ class Host:
                     case BringOnline(spec=s):
                         self.told.append(f"+{s.id}")
                         state = "failed" if s.id in self.failing else "online"
-                        self.run.record_state(s.id, state, "")  # type: ignore[arg-type]
+                        self.run.record_state(s.id, state, "")
                     case TakeOffline(resource=r) | ForceOffline(resource=r):
                         self.told.append(f"-{r}")
                         self.run.record_state(r, "offline", "")
@@ -92,7 +92,6 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     assert host.status.stopped
 
 
-@pytest.mark.conformance("DP-01", "DP-02", "FO-07")
 def test_resources_start_after_their_dependencies_and_stop_before_them() -> None:
     host = Host(spec("c", ("b",)), spec("b", ("a",)), spec("a"))
     host.settle()
@@ -122,7 +121,6 @@ def test_group_with_40_layers_of_shared_dependencies_starts_and_fails_normally()
     assert host.states()["last"] == "offline"
 
 
-@pytest.mark.conformance("ST-02")
 def test_resource_that_comes_online_is_reported_as_starting() -> None:
     host = Host(spec("a"))
     host.step()
@@ -132,7 +130,6 @@ def test_resource_that_comes_online_is_reported_as_starting() -> None:
     assert host.status.resources["a"].state == "starting"
 
 
-@pytest.mark.conformance("DP-10")
 def test_resource_starts_if_one_of_its_alternative_dependencies_is_online() -> None:
     host = Host(spec("x", ("a", "b")), spec("a", restart_action=0), spec("b"))
     host.failing = {"a"}
@@ -140,7 +137,6 @@ def test_resource_starts_if_one_of_its_alternative_dependencies_is_online() -> N
     assert host.states() == {"a": "failed", "b": "online", "x": "online"}
 
 
-@pytest.mark.conformance("DP-11")
 def test_resource_stays_online_if_one_of_two_alternative_dependencies_fails() -> None:
     host = Host(spec("x", ("a", "b")), spec("a", restart_action=0), spec("b"))
     host.settle()
@@ -149,7 +145,6 @@ def test_resource_stays_online_if_one_of_two_alternative_dependencies_fails() ->
     assert host.states()["x"] == "online"
 
 
-@pytest.mark.conformance("DP-12")
 def test_resource_goes_offline_if_its_last_alternative_dependency_fails() -> None:
     host = Host(spec("x", ("a", "b")), spec("a", restart_action=0), spec("b", restart_action=0))
     host.settle()
@@ -159,7 +154,6 @@ def test_resource_goes_offline_if_its_last_alternative_dependency_fails() -> Non
     assert host.states()["x"] == "offline"
 
 
-@pytest.mark.conformance("DP-17")
 def test_resource_goes_offline_before_a_dependency_that_is_taken_offline() -> None:
     host = Host(spec("x", ("a",)), spec("a"))
     host.settle()
@@ -169,7 +163,6 @@ def test_resource_goes_offline_before_a_dependency_that_is_taken_offline() -> No
     assert host.told == ["-x", "-a"]
 
 
-@pytest.mark.conformance("ST-09")
 def test_resource_taken_offline_by_request_stays_offline_after_a_failover() -> None:
     host = Host(spec("a"), spec("b"), intent=GroupIntent(persistent_state=True, own_states={"b": False}))
     host.assignment = Assignment(group="g", owner=2, incarnation="2.a", number=7, cause="node_lost")
@@ -177,7 +170,6 @@ def test_resource_taken_offline_by_request_stays_offline_after_a_failover() -> N
     assert host.states() == {"a": "online", "b": "offline"}
 
 
-@pytest.mark.conformance("ST-04")
 def test_failed_resource_can_be_taken_offline() -> None:
     host = Host(spec("a", restart_action=0))
     host.settle()
@@ -190,7 +182,7 @@ def test_failed_resource_can_be_taken_offline() -> None:
 
 
 def test_group_is_given_up_when_a_resource_has_no_restart_left() -> None:
-    """Example X-1 of behaviours 03 §15: with threshold 2 the resource restarts twice; then its group fails over."""
+    """With threshold 2 the resource restarts twice; then its group fails over."""
     host = Host(spec("a", restart_threshold=2, restart_period_ms=200_000, restart_delay_limit_ms=0))
     host.settle()
     for _ in range(2):
@@ -208,7 +200,6 @@ def test_group_is_given_up_when_a_resource_has_no_restart_left() -> None:
 
 
 def test_resource_always_restarts_if_its_failures_are_further_apart_than_the_period() -> None:
-    """Example X-2 of behaviours 03 §15."""
     host = Host(spec("a", restart_threshold=2, restart_period_ms=200, restart_delay_ms=0))
     host.settle()
     for _ in range(5):
@@ -220,7 +211,6 @@ def test_resource_always_restarts_if_its_failures_are_further_apart_than_the_per
 
 
 def test_failed_resource_with_restart_action_1_does_not_cause_a_failover() -> None:
-    """Example X-3 of behaviours 03 §15."""
     host = Host(spec("a", restart_action=1, restart_threshold=0))
     host.settle()
     host.crash("a")
@@ -231,7 +221,6 @@ def test_failed_resource_with_restart_action_1_does_not_cause_a_failover() -> No
 
 
 def test_failed_resource_with_restart_action_0_is_not_restarted() -> None:
-    """Example X-4 of behaviours 03 §15."""
     host = Host(spec("a", restart_action=0))
     host.settle()
     host.crash("a")
@@ -258,7 +247,7 @@ def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(
     host = Host(spec("a"))
     host.settle()
     host.told.clear()
-    host.run.record_state("a", state, "no link")  # type: ignore[arg-type]
+    host.run.record_state("a", state, "no link")
     host.settle()
     assert host.told == []
     assert host.status is not None
@@ -273,7 +262,6 @@ def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(
     assert host.states() == {"a": "online"}
 
 
-@pytest.mark.conformance("ND-03")
 def test_resource_on_a_paused_node_can_go_offline_but_not_online() -> None:
     host = Host(spec("a"))
     host.paused = True

@@ -1,4 +1,4 @@
-"""Test the restart policy alone: the rules of behaviours 03 §7.3 and §7.4 hold for every sequence of failures."""
+"""Test the restart policy alone: its rules hold for every sequence of failures."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 
 def spec(**fields: object) -> ResourceSpec:
-    return ResourceSpec(id="a", name="a", type="t", group="g", **fields)  # type: ignore[arg-type]
+    return ResourceSpec(id="a", name="a", type="t", group="g", **fields)
 
 
 @given(

@@ -1,4 +1,4 @@
-"""Test the start order of groups: priorities, dependencies, group sets, delays and limits (behaviours 03 §9 to §11)."""
+"""Test the start order of groups: priorities, dependencies, group sets, delays and limits."""
 
 from __future__ import annotations
 
@@ -25,12 +25,11 @@ def code(wait: StartWait | None) -> str:
 
 def to_start(name: str, cluster: Cluster, at_s: float = 1000.0, **spec: object) -> None:
     """Add a group that the cluster has just assigned to a node by a failover, and that has not begun to start."""
-    cluster.group(name, **spec)  # type: ignore[arg-type]
+    cluster.group(name, **spec)
     cluster.resource(f"{name}-r", name)
     cluster.assigned(1, name, cause="node_lost", at_s=at_s)
 
 
-@pytest.mark.conformance("PR-01")
 def test_group_waits_a_limited_time_for_the_start_of_a_group_of_higher_priority() -> None:
     cluster = Cluster(2)
     to_start("high", cluster, priority=3000)
@@ -45,7 +44,6 @@ def test_group_waits_a_limited_time_for_the_start_of_a_group_of_higher_priority(
     assert waits(cluster) is None
 
 
-@pytest.mark.conformance("PR-06", "PR-09")
 def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay() -> None:
     cluster = Cluster(2)
     for name in ("a", "b"):
@@ -65,7 +63,6 @@ def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay()
     assert waits(cluster, wall_s=1600.0) is None  # GroupDependencyTimeout
 
 
-@pytest.mark.conformance("PR-06")
 @pytest.mark.parametrize(("setting", "count", "ready"), [(2, 1, True), (2, 2, False), (1, 2, True)])
 def test_setting_and_count_of_a_group_set_decide_if_its_dependents_start(setting: int, count: int, ready: bool) -> None:
     """One group of the set is online. The other one has an owner, which is enough for setting 1."""
@@ -79,7 +76,6 @@ def test_setting_and_count_of_a_group_set_decide_if_its_dependents_start(setting
     assert (waits(cluster) is None) is ready
 
 
-@pytest.mark.conformance("PR-09")
 def test_group_starts_without_its_provider_after_the_timeout_that_is_set() -> None:
     cluster = Cluster(2)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", group_dependency_timeout_s=45))
@@ -88,13 +84,11 @@ def test_group_starts_without_its_provider_after_the_timeout_that_is_set() -> No
     assert [code(waits(cluster, wall_s=wall_s)) for wall_s in (1044.0, 1045.0)] == ["waits_for_provider", ""]
 
 
-@pytest.mark.conformance("PR-07")
 @pytest.mark.parametrize(("count", "needed"), [(None, 5), (0, 3), (2, 2), (9, 5)])
 def test_startup_count_decides_how_many_groups_make_a_group_set_ready(count: int | None, needed: int) -> None:
     assert StartOrder.required_count(GroupSetSpec(id="s", name="s", startup_count=count), 5) == needed
 
 
-@pytest.mark.conformance("PR-08")
 def test_group_waits_until_a_global_group_set_is_ready() -> None:
     cluster = Cluster(2)
     to_start("a", cluster)

@@ -52,7 +52,7 @@ class Watched:
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c"))
         self.groups = ["g", *(f"g{number}" for number in range(2, groups + 1))]
         for group in self.groups:
-            self.cluster.group(group, **spec)  # type: ignore[arg-type]
+            self.cluster.group(group, **spec)
             self.cluster.resource("r" if group == "g" else f"r-{group}", group)
             self.cluster.assigned(owner, group)
             self.cluster.status(group)
@@ -69,7 +69,7 @@ class Watched:
         self.see(at_s, [keys.member_key(node)])
 
     def down(self, node: int, at_s: float, proof: str = "lease_over") -> None:
-        record = MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof=proof)  # type: ignore[arg-type]
+        record = MemberRecord(node=node, state="down", incarnation=f"{node}.a", proof=proof)
         self.cluster.put(keys.member_key(node), record)
         self.see(at_s, [keys.member_key(node)])
 
@@ -78,7 +78,7 @@ class Watched:
         self.see(at_s, [keys.ASSIGNMENT + group])
 
     def said(self, group: str, at_s: float, **status: object) -> None:
-        self.cluster.status(group, **status)  # type: ignore[arg-type]
+        self.cluster.status(group, **status)
         owner = self.cluster.view.assignments[group].record.owner
         self.see(at_s, [keys.group_status_key(owner, group)])
 
@@ -291,7 +291,7 @@ def test_outage_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_nodes
     cluster.resource("r", "g", can_be_suspended=True)
     for node in (1, 2, 3):
         times = {"at_s": WALL_S + 80.0, "stopped_at_s": WALL_S + 10.0}
-        cluster.put(keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.b", **times))  # type: ignore[arg-type]
+        cluster.put(keys.member_key(node), MemberRecord(node=node, state="up", incarnation=f"{node}.b", **times))
         seen.see(80.0, [keys.member_key(node)])
     seen.decided("g", 80.1)
     seen.said("g", 80.2)

@@ -129,7 +129,7 @@ def test_move_that_began_before_the_observer_is_left_to_others() -> None:
 
 def test_sentence_about_moves_names_the_groups_that_are_not_online() -> None:
     def moved(name: str, outcome: str, owner: int) -> MovedGroup:
-        return MovedGroup(id=name, name=name, previous_owner=1, owner=owner, outcome=outcome, duration_ms=900)  # type: ignore[arg-type]
+        return MovedGroup(id=name, name=name, previous_owner=1, owner=owner, outcome=outcome, duration_ms=900)
 
     def sentence(groups: Iterable[MovedGroup]) -> str:
         return describe_moves(Cluster().view, PlannedMoves(revision=1, groups=tuple(groups)))

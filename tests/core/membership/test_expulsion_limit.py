@@ -31,7 +31,7 @@ def made(nodes: int = 5, *, limit: int = 2, released_s: float = 0.0) -> Cluster:
 
 def released(cluster: Cluster, at_s: float, limit: int = 2) -> None:
     spec = ClusterSpec(name="alpha", id="x", expulsion_limit=limit, expulsion_period_s=600)
-    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(**{**_fields(spec), "failover_resumed_at_s": at_s}))  # type: ignore[arg-type]
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(**{**_fields(spec), "failover_resumed_at_s": at_s}))
 
 
 def _fields(spec: ClusterSpec) -> dict[str, object]:

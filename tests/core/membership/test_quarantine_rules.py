@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as some
 from in_memory.small_views import Cluster
@@ -61,7 +60,6 @@ def fail(cluster: Cluster, node: int, *times: float) -> None:
         count(cluster, at)
 
 
-@pytest.mark.conformance("ND-19")
 def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duration() -> None:
     cluster = made()
     fail(cluster, 3, 0.0, 1000.0)
@@ -78,7 +76,6 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
     assert (reason.code, reason.detail) == ("node_quarantined", "3")
 
 
-@pytest.mark.conformance("ND-19")
 def test_quarantine_follows_the_threshold_and_the_duration_that_are_set() -> None:
     cluster = made(threshold=5, duration_s=60)
     fail(cluster, 3, 1.0, 2.0, 3.0, 4.0)

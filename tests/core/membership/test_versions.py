@@ -58,7 +58,6 @@ def test_cluster_works_with_the_releases_that_all_active_nodes_support() -> None
     assert compatible_release_range([runs(3, 2), runs(2, 1)]) == ReleaseRange(highest=2, lowest=2)
 
 
-@pytest.mark.conformance("CF-05", "UP-01")
 @pytest.mark.parametrize(
     ("active", "offered", "fits"),
     [
@@ -120,7 +119,6 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.AdmitNode]:
     return asked
 
 
-@pytest.mark.conformance("CF-05")
 def test_node_with_incompatible_software_is_not_admitted() -> None:
     cluster = made((1, 1))
     cluster.put(keys.join_request_key(2), JoinRequest(node=2, incarnation="2.b", software=runs(3, 2)))
@@ -129,7 +127,6 @@ def test_node_with_incompatible_software_is_not_admitted() -> None:
     assert admissions(cluster, 2)
 
 
-@pytest.mark.conformance("CF-04")
 def test_node_that_is_missing_in_the_configuration_is_not_admitted() -> None:
     cluster = made((1, 1))
     cluster.put(keys.join_request_key(9), JoinRequest(node=9, incarnation="9.b"))

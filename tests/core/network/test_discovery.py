@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 import uuid
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from in_memory.small_views import Cluster
@@ -28,7 +27,7 @@ def cluster(nodes: int = 3, **spec: object) -> Cluster:
     given_networks = {"networks": {"a": "10.77.1.0/24"}, "client_networks": {"front": "10.77.9.0/24"}}
     made = Cluster(nodes)
     fields = {"name": "c", "id": CLUSTER, "fabric_prefix": "100.64.9.0/24", **given_networks, **spec}
-    made.put(keys.SPEC_CLUSTER, ClusterSpec(**fields))  # type: ignore[arg-type]
+    made.put(keys.SPEC_CLUSTER, ClusterSpec(**fields))
     return made
 
 
@@ -63,12 +62,10 @@ def test_networks_given_at_creation_are_recorded_with_their_roles() -> None:
     assert all(uuid.UUID(known.record.id).version == 8 for known in made.view.networks.values())
 
 
-@pytest.mark.conformance("CF-02")
 def test_client_network_carries_no_heartbeats_before_networks_are_recorded() -> None:
     assert networks_without_heartbeats(cluster().view) == ("front",)
 
 
-@pytest.mark.conformance("NW-01")
 def test_a_network_that_appears_later_is_added_with_the_default_role() -> None:
     made = cluster(default_network_role="client")
     adopt(made)
@@ -160,11 +157,10 @@ def test_addresses_that_do_not_belong_to_a_network_of_nodes_are_not_reported() -
     assert {card.name: card.addresses for card in kept} == {"eth0": ("10.77.1.1/24",), "eth1": ("10.77.9.1/24",)}
 
 
-@pytest.mark.conformance("NW-07")
 def test_network_uses_the_metric_that_is_set_or_else_one_that_the_cluster_chooses() -> None:
     made = cluster()
     for name, fields in {"a": {}, "b": {"role": "cluster"}, "c": {"metric": 7, "auto_metric": False}}.items():
-        spec = NetworkSpec(id=name, name=name, prefixes=(f"192.0.2.{ord(name)}/32",), **fields)  # type: ignore[arg-type]
+        spec = NetworkSpec(id=name, name=name, prefixes=(f"192.0.2.{ord(name)}/32",), **fields)
         made.put(keys.SPEC_NETWORK + name, spec)
     assert network_metrics(made.view) == {"a": 100, "b": 90, "c": 7}
 

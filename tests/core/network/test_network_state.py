@@ -1,4 +1,4 @@
-"""Test that the states of networks and interfaces follow from links and heartbeats (behaviours 01 §5)."""
+"""Test that the states of networks and interfaces follow from links and heartbeats."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def cluster(rows: str, *, down: str = "", no_link: str = "", role: str = "both")
     """
     words = rows.split()
     made = Cluster(len(words))
-    network = NetworkSpec(id="net", name="a", prefixes=NETWORK.prefixes, role=role)  # type: ignore[arg-type]
+    network = NetworkSpec(id="net", name="a", prefixes=NETWORK.prefixes, role=role)
     made.put(keys.SPEC_NETWORK + "net", network)
     for node, word in enumerate(words, start=1):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
@@ -46,7 +46,6 @@ def words(found: NetworkStatus) -> str:
     return " ".join([found.state, *(interface.state for interface in found.interfaces)])
 
 
-@pytest.mark.conformance("NW-08", "NW-09", "MB-03")
 @pytest.mark.parametrize(
     ("rows", "options", "expected"),
     [
@@ -124,7 +123,6 @@ def test_report_from_before_the_return_of_a_node_does_not_partition_the_network(
     assert words(network_status(made.view, NETWORK)) == "partitioned up up failed"
 
 
-@pytest.mark.conformance("NW-12")
 def test_node_without_an_address_in_a_network_has_no_interface_there() -> None:
     made = Cluster(2)
     made.put(keys.SPEC_NETWORK + "net", NETWORK)

@@ -21,7 +21,6 @@ def state(paths: PeerPaths, now: float, node: int = 2, network: str = "a") -> Pa
     return next(s for s in paths.states(now) if (s.node, s.network) == (node, network))
 
 
-@pytest.mark.conformance("MB-01")
 def test_a_silent_path_is_lost_after_the_threshold_and_not_before() -> None:
     paths = made()
     for serial in range(1, 11):
@@ -51,7 +50,6 @@ def test_a_lost_path_is_back_with_the_next_heartbeat() -> None:
     assert state(paths, 1.3, node=3).heard
 
 
-@pytest.mark.conformance("MB-12")
 @pytest.mark.parametrize(("length", "kept"), [(0, 0), (4, 4), (10, 10), (40, 40)])
 def test_last_heartbeats_of_a_lost_path_are_kept(length: int, kept: int) -> None:
     paths = made()

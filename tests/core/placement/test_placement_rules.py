@@ -1,4 +1,4 @@
-"""Test each rule of placement: what excludes a node, what favours it, and the order of rules (behaviours 03 §8.2)."""
+"""Test each rule of placement: what excludes a node, what favours it, and the order of rules."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ def preempted_groups(placement_state: PlacementState, group: GroupSpec) -> tuple
 
 def cluster_set(cluster: Cluster, **fields: object) -> None:
     """Set common properties of the cluster."""
-    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", **fields))  # type: ignore[arg-type]
+    cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", **fields))
 
 
 def node_set(cluster: Cluster, node: int, **fields: object) -> None:
     """Set common properties of a node."""
-    cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", **fields))  # type: ignore[arg-type]
+    cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", **fields))
 
 
 def hosted(cluster: Cluster, group: str, node: int, **spec: object) -> None:
     """Add a group that should be online and is on that node."""
-    cluster.group(group, **spec)  # type: ignore[arg-type]
+    cluster.group(group, **spec)
     cluster.assigned(node, group)
 
 
@@ -46,7 +46,6 @@ def order(placement: Placement) -> list[int]:
     return [candidate.node for candidate in placement.candidates]
 
 
-@pytest.mark.conformance("FO-12")
 def test_group_avoids_a_preferred_owner_that_has_a_group_of_its_anti_affinity_class() -> None:
     cluster = Cluster(3)
     hosted(cluster, "other", 1, anti_affinity_class_names=("Twins",))
@@ -56,7 +55,6 @@ def test_group_avoids_a_preferred_owner_that_has_a_group_of_its_anti_affinity_cl
     assert placement.candidates[2].reason.code == "anti_affinity"
 
 
-@pytest.mark.conformance("FO-13")
 def test_preferred_owner_is_used_if_every_node_has_a_group_of_the_class() -> None:
     cluster = Cluster(2)
     for node in (1, 2):
@@ -75,7 +73,6 @@ def test_group_with_enforced_anti_affinity_does_not_run_beside_the_other_group(b
     assert (order(placement), [reason.code for reason in placement.against]) == ([], ["anti_affinity"])
 
 
-@pytest.mark.conformance("GR-08")
 def test_offline_group_is_placed_without_regard_to_affinity_and_capacity() -> None:
     cluster = Cluster(1)
     hosted(cluster, "other", 1, anti_affinity_class_names=("twins",))
@@ -132,7 +129,6 @@ def test_group_prefers_the_node_of_its_affinity_class_and_needs_it_if_enforced()
     assert {reason.code for reason in placement.against} == {"companions_elsewhere"}
 
 
-@pytest.mark.conformance("PR-12")
 def test_preferred_site_of_a_group_comes_before_that_of_the_cluster() -> None:
     cluster = Cluster(3)
     for node, site in ((1, "east"), (2, "west"), (3, "north")):
@@ -144,7 +140,6 @@ def test_preferred_site_of_a_group_comes_before_that_of_the_cluster() -> None:
     assert order(asked(cluster))[0] == 3
 
 
-@pytest.mark.conformance("FO-15")
 def test_group_fails_over_within_its_site_to_the_node_with_the_fewest_groups() -> None:
     cluster = Cluster(5)
     for node in range(1, 6):
@@ -157,7 +152,6 @@ def test_group_fails_over_within_its_site_to_the_node_with_the_fewest_groups() -
     assert order(asked(cluster, "failover", owner=2, without=frozenset({2}))) == [5, 3, 1]
 
 
-@pytest.mark.conformance("QU-17")
 def test_node_without_a_vote_runs_groups_like_any_other() -> None:
     cluster = Cluster(2)
     node_set(cluster, 2, weight=0, votes=0)

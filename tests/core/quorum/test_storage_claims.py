@@ -39,7 +39,7 @@ def now[T](work: Coroutine[Any, Any, T]) -> T:
     try:
         work.send(None)
     except StopIteration as end:
-        return end.value  # type: ignore[no-any-return]
+        return end.value
     raise AssertionError("the twin waited")
 
 
@@ -201,7 +201,6 @@ def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
     assert keeping.step(0.3 + FAST_TIMINGS.heartbeat_s - 0.001, 1e9) is None
 
 
-@pytest.mark.conformance("QU-14")
 def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() -> None:
     keeping = holding()
     keeping.on_renewed(CLAIM_WITHOUT_LEASE_TIMEOUT_S)
@@ -227,7 +226,6 @@ def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends()
     assert isinstance(keeping.step(end, 0.0), StopMember)
 
 
-@pytest.mark.conformance("QU-12")
 def test_storage_is_taken_over_only_if_its_claim_is_unchanged_longer_than_a_lease() -> None:
     keeping = QuorumStorageController(DEFAULT_TIMINGS, lock_ends_with_holder=False)
     keeping.mode = "hold"
@@ -261,14 +259,13 @@ def test_quorum_storage_is_not_claimed_while_its_holder_has_the_lock() -> None:
     assert keeping.step(0.01, 0.0) is None
 
 
-@pytest.mark.conformance("CF-01")
 def test_starting_node_claims_the_quorum_storage_only_if_it_hears_no_active_node() -> None:
     def mode(**fields: object) -> str:
         usual: dict[str, object] = {
             "here": True, "leaving": False, "lease_held": False, "may_run": True, "alone_for_s": 0.0,
             "timings": FAST_TIMINGS,
         }  # fmt: skip
-        return desired_claim_mode(**{**usual, **fields})  # type: ignore[arg-type]
+        return desired_claim_mode(**{**usual, **fields})
 
     assert mode() == "stay"
     assert mode(alone_for_s=FAST_TIMINGS.suspicion_s) == "hold"

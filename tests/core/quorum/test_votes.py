@@ -240,7 +240,6 @@ def test_vote_of_the_quorum_resource_stays_while_the_majority_needs_it() -> None
     assert store.voters == {0, 1, 2}
 
 
-@pytest.mark.conformance("QU-05")
 def test_nodes_have_no_votes_in_model_disk_only_and_get_them_back_afterwards() -> None:
     store = two_nodes_and_disk()
     store.change(model="disk_only")
@@ -316,7 +315,6 @@ def test_learner_is_replaced_if_another_node_takes_its_storage() -> None:
     assert store.voters == {QUORUM_RESOURCE_VOTER_ID, 1, 2}
 
 
-@pytest.mark.conformance("QU-17")
 def test_node_with_weight_0_has_no_vote_and_its_loss_costs_no_majority() -> None:
     store = Store(4)
     store.node(4, weight=0)
@@ -342,7 +340,6 @@ def test_node_gets_no_vote_before_it_is_admitted() -> None:
     assert may_become_voter(4, replace(picture, nodes=nodes | {4: replace(nodes[4], up=True)}))
 
 
-@pytest.mark.conformance("QU-22")
 def test_node_of_lower_priority_loses_its_vote_if_the_number_of_voters_is_even() -> None:
     store = Store(4)
     store.change(lower_priority=2)
@@ -414,7 +411,6 @@ def test_changes_of_votes_never_cost_the_majority_whatever_happens(seed: int) ->
         assert store.voters == wanted
 
 
-@pytest.mark.conformance("QU-23")
 def test_forced_quorum_lasts_until_a_majority_of_the_previous_voters_is_back() -> None:
     store = Store(3)
     store.change(members=(StoreMember(1, 1, learner=False),), forced_without=frozenset({2, 3}))
@@ -427,13 +423,11 @@ def test_forced_quorum_lasts_until_a_majority_of_the_previous_voters_is_back() -
     assert store.settle() == []
 
 
-@pytest.mark.conformance("QU-01")
 def test_two_of_three_voters_are_a_majority_and_one_is_not() -> None:
     assert has_majority({1, 2, 3}, {1, 2})
     assert not has_majority({1, 2, 3}, {1})
 
 
-@pytest.mark.conformance("QU-02")
 @pytest.mark.parametrize("dynamic", [False, True])
 def test_one_of_two_voters_is_not_a_majority(dynamic: bool) -> None:
     store = Store(2)
@@ -443,7 +437,6 @@ def test_one_of_two_voters_is_not_a_majority(dynamic: bool) -> None:
     assert not has_majority(store.voters, store.up)
 
 
-@pytest.mark.conformance("QU-19")
 def test_majority_is_lost_when_three_of_five_voters_fail_together() -> None:
     store = Store(5)
     for node in (3, 4, 5):
@@ -452,7 +445,6 @@ def test_majority_is_lost_when_three_of_five_voters_fail_together() -> None:
     assert not has_majority(store.voters, store.up)
 
 
-@pytest.mark.conformance("QU-20")
 def test_third_loss_of_five_voters_costs_the_majority_without_dynamic_votes() -> None:
     store = Store(5)
     store.change(dynamic=False)

@@ -28,7 +28,7 @@ DAY_S = 86_400.0
 def running(owner: int = 1, **spec: object) -> Cluster:
     cluster = Cluster(3)
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c"))
-    cluster.group(**spec)  # type: ignore[arg-type]
+    cluster.group(**spec)
     cluster.resource("r")
     cluster.assigned(owner)
     cluster.status()
@@ -182,7 +182,7 @@ class Checker:
 
     def __init__(self, previous: ReadinessStatus | None = None, **resource: object) -> None:
         self.cluster, self.schedule = running(), ReadinessSchedule("2.a", previous)
-        self.cluster.resource("r", **resource)  # type: ignore[arg-type]
+        self.cluster.resource("r", **resource)
 
     def check(self, found: ResourceReadiness, now_s: float, key: str = "k") -> tuple[ReadinessStatus, float]:
         planned: dict[str, CheckInputs] = plan_checks(self.cluster.view, 2, key, ["g"])

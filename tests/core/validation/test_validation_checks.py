@@ -56,7 +56,7 @@ def report(
     machines = {name: replace(facts, **(changed or {}).get(name, {})) for name, facts in MACHINES.items()}
     measured_paths = tuple(replace(path, **(paths or {}).get(key, {})) for key, path in PATHS.items())
     values = {"clocks_s": dict.fromkeys(NAMES, 0.1), "names": dict.fromkeys(NAMES, HOSTS), **measured}
-    return build_report(Measurements(machines=machines, paths=measured_paths, **values), "now")  # type: ignore[arg-type]
+    return build_report(Measurements(machines=machines, paths=measured_paths, **values), "now")
 
 
 def found(given: ValidationReport) -> set[tuple[str, str, str]]:
@@ -64,7 +64,6 @@ def found(given: ValidationReport) -> set[tuple[str, str, str]]:
     return {(one.severity.value, one.code, one.where) for check in given.checks for one in check.problems}
 
 
-@pytest.mark.conformance("VA-01")
 def test_status_of_the_whole_and_of_each_machine_says_what_was_found() -> None:
     completed, not_selected, failures, warnings, not_applicable = 1, 2, 4, 8, 64
     good = report()

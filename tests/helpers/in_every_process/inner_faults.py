@@ -81,4 +81,4 @@ def install() -> None:
         make_pool(self, threads, parent=parent)
         faults.pools.append((self, threads))
 
-    Supervisor.run, ThreadLimiter.__init__ = run, init  # type: ignore[method-assign]
+    Supervisor.run, ThreadLimiter.__init__ = run, init

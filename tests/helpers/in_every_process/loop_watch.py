@@ -111,7 +111,7 @@ _collections = _Collections()
 
 
 def _run_callback(handle: asyncio.Handle) -> None:
-    callback = handle._callback  # type: ignore[attr-defined]
+    callback = handle._callback
     began_s = time.thread_time() - _collections.total_s
     _RUN_CALLBACK(handle)
     if (took_s := time.thread_time() - _collections.total_s - began_s) > LONGEST_CALLBACK_S * slowdown():
@@ -134,11 +134,11 @@ class _TaskErrors(logging.Filter):
 
 def install() -> None:
     """Begin to watch this process."""
-    asyncio.Handle._run = _run_callback  # type: ignore[method-assign, assignment]
+    asyncio.Handle._run = _run_callback
     for name in ("fsync", "fdatasync", "sync"):
         setattr(os, name, _noticing(getattr(os, name), "a disk"))
     time.sleep = _noticing(time.sleep, "a pause")
-    subprocess.Popen.communicate = _noticing(subprocess.Popen.communicate, "a program")  # type: ignore[method-assign]
+    subprocess.Popen.communicate = _noticing(subprocess.Popen.communicate, "a program")
     sys.addaudithook(_audit)
     gc.callbacks.append(_collections)
     logging.getLogger("quorate.tasks").addFilter(_TaskErrors())

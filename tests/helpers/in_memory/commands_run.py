@@ -47,14 +47,14 @@ async def refused(world: NodeInMemory, command: Command, reason: str = "") -> se
 
 async def make_group(world: NodeInMemory, name: str = "web", **fields: object) -> ChangeResult:
     """Create a group. `fields` are further fields of `NewGroup`."""
-    request = NewGroup(name=name, **fields)  # type: ignore[arg-type]
+    request = NewGroup(name=name, **fields)
     return await run(world, lambda view, change_context: create_group(view, request, change_context))
 
 
 async def make_resource(world: NodeInMemory, name: str, group: str = "web", **fields: object) -> ChangeResult:
     """Create a resource. `fields` are further fields of `NewResource`. Without a type, the resource is a program."""
     program = {"type": "generic_application", "properties": {"command_line": "/bin/sleep 9", "user": "root"}}
-    request = NewResource(name=name, group=group, **(fields if "type" in fields else program | fields))  # type: ignore[arg-type]
+    request = NewResource(name=name, group=group, **(fields if "type" in fields else program | fields))
     return await run(world, lambda view, change_context: create_resource(view, request, change_context))
 
 

@@ -106,7 +106,7 @@ async def add_past(world: NodeInMemory) -> None:
     running = Drill(id="01B", kind="drain", node=3, author="ann", requested_s=now_s - 9, state="running")
     month, _ = month_and_end_time(UTC, now_s)
     lost = {"node_failure": DowntimeTotals(number=2, total_s=90, longest_s=60)}
-    worked = GroupAvailability(first_s=now_s - 90_000, months={month: lost})  # type: ignore[dict-item]
+    worked = GroupAvailability(first_s=now_s - 90_000, months={month: lost})
     await world.put(
         (f"{keys.ALERT}1", alert),
         (f"{keys.DRILL}01A", drill),

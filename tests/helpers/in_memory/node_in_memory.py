@@ -261,7 +261,7 @@ class NodeInMemory:
             owner=owner,
             incarnation=f"{owner}.a",
             number=number,
-            **{"clear_failures": self.view.intent(known.id).clear_failures, **fields},  # type: ignore[arg-type]
+            **{"clear_failures": self.view.intent(known.id).clear_failures, **fields},
         )
         await self.put((keys.ASSIGNMENT + known.id, made))
 
@@ -276,7 +276,7 @@ class NodeInMemory:
             incarnation=assignment.incarnation,
             number=assignment.number,
             resources={ids[name]: ResourceStatus(state=state) for name, state in states.items()},
-            **{"intent": intent.revision if intent is not None else 0, **fields},  # type: ignore[arg-type]
+            **{"intent": intent.revision if intent is not None else 0, **fields},
         )
         await self.put((keys.group_status_key(assignment.owner, group_id), status))
 

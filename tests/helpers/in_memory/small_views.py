@@ -55,27 +55,27 @@ class Cluster:
 
     def node(self, node: int, **intent: object) -> None:
         """Write the intent for a node."""
-        self.put(f"{keys.INTENT_NODE}{node}", NodeIntent(**intent))  # type: ignore[arg-type]
+        self.put(f"{keys.INTENT_NODE}{node}", NodeIntent(**intent))
 
     def group(self, group: str = "g", *, online: bool = True, **spec: object) -> None:
         """Create a group that should be online."""
-        self.put(keys.SPEC_GROUP + group, GroupSpec(id=group, name=group, **spec))  # type: ignore[arg-type]
+        self.put(keys.SPEC_GROUP + group, GroupSpec(id=group, name=group, **spec))
         self.intent(group, persistent_state=online)
 
     def intent(self, group: str = "g", **intent: object) -> None:
         """Write the intent for a group."""
-        self.put(keys.INTENT_GROUP + group, GroupIntent(**intent))  # type: ignore[arg-type]
+        self.put(keys.INTENT_GROUP + group, GroupIntent(**intent))
 
     def resource(self, name: str, group: str = "g", **spec: object) -> None:
         """Create a resource."""
         fields = {"type": "t", **spec}
-        made = ResourceSpec(id=name, name=name, group=group, **fields)  # type: ignore[arg-type]
+        made = ResourceSpec(id=name, name=name, group=group, **fields)
         self.put(keys.SPEC_RESOURCE + name, made)
 
     def assigned(self, owner: int, group: str = "g", *, number: int = 1, **more: object) -> None:
         """Write an assignment for the present incarnation of the owner."""
         incarnation = self.view.authority.members[owner].record.incarnation
-        made = Assignment(group=group, owner=owner, incarnation=incarnation, number=number, **more)  # type: ignore[arg-type]
+        made = Assignment(group=group, owner=owner, incarnation=incarnation, number=number, **more)
         self.put(keys.ASSIGNMENT + group, made)
 
     def status(
@@ -91,7 +91,7 @@ class Cluster:
         """Let the owner report one state for all resources of the group, or `resources`, under the assignment."""
         now = self.view.assignments[group].record
         members = self.view.resources_of.get(group, {})
-        alike = {r: ResourceStatus(state=states, changed_at_s=changed_at_s) for r in members}  # type: ignore[arg-type]
+        alike = {r: ResourceStatus(state=states, changed_at_s=changed_at_s) for r in members}
         made = GroupStatus(
             group=group,
             incarnation=now.incarnation,
@@ -109,7 +109,7 @@ class Cluster:
 
     def decision_result(self, group: str = "g", wall_s: float = 1000.0, **time_fields: object) -> DecisionResult:
         """Return the decision with everything that the group waits for."""
-        decision_time = DecisionTime(wall_s, **time_fields)  # type: ignore[arg-type]
+        decision_time = DecisionTime(wall_s, **time_fields)
         return decide_group(PlacementState(self.view, wall_s), self.view.groups[group].record, decision_time)
 
     def carry_out(self, group: str = "g", wall_s: float = 1000.0) -> Assignment:

@@ -68,7 +68,7 @@ types](faults-in-types.md) says what follows from each fault. Import all names f
 with `_ms` are milliseconds, `_s` seconds, `_mib` mebibytes and `_bytes` bytes.
 """
 
-_REFERENCE: Final = re.compile(r"\s*\((?:behaviours|design|decision)[^)]*\)")
+_REFERENCE: Final = re.compile(r"\s*\((?:design|decision)[^)]*\)")
 """A reference to a document about the inside of Quorate."""
 
 
@@ -104,7 +104,7 @@ def _members(found: ast.ClassDef) -> Iterator[str]:
             yield f"- `{waits}{call}`: {_words(part)}"
         elif isinstance(part, ast.AnnAssign) and isinstance(part.target, ast.Name):
             is_documented = isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
-            words = f": {_plain(str(following.value.value))}" if is_documented else ""  # type: ignore[union-attr]
+            words = f": {_plain(str(following.value.value))}" if is_documented else ""
             default = f" = {ast.unparse(part.value)}" if part.value is not None else ""
             yield f"- `{part.target.id}: {ast.unparse(part.annotation)}{default}`{words}"
         elif isinstance(part, ast.Assign) and isinstance(following, ast.Expr):  # a member of an enumeration

@@ -1,4 +1,4 @@
-"""Lists the properties of WSFC that Quorate does not have, each with the reason (behaviours 05 §13).
+"""Lists the properties of WSFC that Quorate does not have, each with the reason.
 
 WSFC is Windows Server Failover Clustering. *met otherwise* means that another setting or command does the same. *no
 meaning* means that the property tunes something that Quorate does not have. *not built* means that the property would

@@ -216,7 +216,7 @@ def open_misbehaving(name: str, resource_id: str = "r", **fields: Any) -> Open:
 
 def open_program(command_line: str, resource_id: str = "r", **times: int) -> Open:
     properties: dict[str, PropertyValue] = {"command_line": command_line, "user": OWN_USER, "log": ""}
-    return Open(resource_id, "generic_application", "a program", properties, **times)  # type: ignore[arg-type]
+    return Open(resource_id, "generic_application", "a program", properties, **times)
 
 
 def bring_online(service: ServiceEnd, spec: Open, token: int = 1) -> StateReport:

@@ -68,9 +68,9 @@ class Replicas:
             replica = self._nodes[number] = postgresql(number, self.directory)
             own = self.directory / f"host{number}"
             own.mkdir()
-            processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
-            replica.context.processes = self._end.enter_context(processes)  # type: ignore[misc]
-            replica.context.stored_values = values  # type: ignore[misc]
+            processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))
+            replica.context.processes = self._end.enter_context(processes)
+            replica.context.stored_values = values
             await replica.open()
 
     async def close(self) -> None:
@@ -82,7 +82,7 @@ class Replicas:
     async def promote(self, node: int, generation: int, *members: int) -> None:
         """Bring a replica online as primary, while the others begin to follow it."""
         names = tuple(f"n{member}" for member in members)
-        self[node].context.token = generation  # type: ignore[misc]
+        self[node].context.token = generation
         self[node].promotion = Promotion(generation, names, 1 if members else 0)
         await asyncio.gather(self[node].online(), *(self[member].stand_by(at(node)) for member in members))
 
@@ -164,7 +164,7 @@ class Writers:
 
 def lines_of(replica: Postgresql) -> str:
     """Return what the type has written to the cluster log."""
-    return "\n".join(replica.context.lines)  # type: ignore[attr-defined]
+    return "\n".join(replica.context.lines)
 
 
 def psql(node: int, database: str = "postgres") -> tuple[str, ...]:

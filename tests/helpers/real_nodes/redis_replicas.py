@@ -107,8 +107,8 @@ async def three_replicas() -> AsyncIterator[tuple[Redis, Redis, Redis]]:
         try:
             for number, replica in enumerate(made, 1):
                 own = Path(end.enter_context(tempfile.TemporaryDirectory()))
-                processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))  # type: ignore[misc]
-                replica.context.processes = end.enter_context(processes)  # type: ignore[misc]
+                processes = hosted_processes(own, log=lambda line, number=number: print(f"n{number}: {line}"))
+                replica.context.processes = end.enter_context(processes)
                 await replica.open()
             yield made
         finally:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
-import json
 import random
 import subprocess
 import sys
@@ -27,16 +26,10 @@ from runner.stalls import measuring_stalls
 ROOT: Final = Path(__file__).parents[3]
 BIN: Final = Path(sys.executable).parent
 COVERAGE: Final = ROOT / "build/coverage"
-WRITTEN_BY_THE_SOAK: Final = (soak.RECORD, "docs/conformance.md", "docs/conformance.json")
 ANY_ORDER: Final = ("--dist", "worksteal")
 FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durations=12")
 WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)")
 WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
-
-
-def _refuse_fast(_context: click.Context, _option: click.Parameter, given: bool) -> None:
-    if given:
-        raise click.UsageError("--fast is gone; for the quick tests, run: .venv/bin/pytest")
 
 
 @click.command(context_settings={"help_option_names": ("-h", "--help")})
@@ -45,7 +38,6 @@ def _refuse_fast(_context: click.Context, _option: click.Parameter, given: bool)
 @click.option("--stale", is_flag=True, help="With --soak: run the parts that have not passed with this product yet.")
 @click.option("--list", "only_list", is_flag=True, help="With --soak: show the parts and their last runs. Run nothing.")
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="With --soak: use this seed instead of a new one.")
-@click.option("--fast", is_flag=True, hidden=True, expose_value=False, callback=_refuse_fast)
 @click.argument("names", metavar="[PATH... | --soak [PART]...]", nargs=-1)
 def main(
     *, strict: bool, in_soak: bool, stale: bool, only_list: bool, seed: int | None, names: tuple[str, ...]
@@ -154,15 +146,6 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
     with _in_background(run, without_nodes):  # real nodes wait for a third of their time
         run.tests("tests with real etcd, namespaces and nodes", WITH_NODES, paths or plan.with_nodes, as_root=True)
     run.check_promises()
-    if not paths:
-        run.check("behaviours", "a test of each of these must pass in this run", lambda: _behaviours_without_pass(run))
-
-
-def _behaviours_without_pass(run: Run) -> str:
-    listed = json.loads((ROOT / "docs/conformance.json").read_text())
-    passed = run.passed_behaviours() | soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT))
-    passed |= {line for name in run.with_result("skipped") for line in run.outcomes[name].behaviours}  # see --strict
-    return " ".join(line for line, statuses in listed.items() if statuses["status"] == "tested" and line not in passed)
 
 
 def _stale_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> list[str]:
@@ -209,13 +192,9 @@ def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:
         passed=len(run.with_result("passed")),
         failed=failed,
         repeated=tuple(run.repeated),
-        behaviours=tuple(sorted(run.passed_behaviours())),
     )
-    before = soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT))
     soak.add_to_record(ROOT, entry)
-    if soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT)) != before:
-        whole.check_program("list of behaviours", "run: scripts/conformance", str(ROOT / "scripts/conformance"))
-    run.say(f"\nPart {name} has {entry.result} in {entry.seconds} s. Commit {soak.RECORD}, and the pages that changed.")
+    run.say(f"\nPart {name} has {entry.result} in {entry.seconds} s. Commit {soak.RECORD}.")
 
 
 def _settings(part: soak.Part, seed: int) -> tuple[tuple[str, ...], dict[str, str]]:
@@ -249,7 +228,7 @@ def _commit() -> str:
     def git(*words: str) -> str:
         return subprocess.run(("git", *words), cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
 
-    changes = git("status", "--porcelain", "--", ".", *(f":!{file}" for file in WRITTEN_BY_THE_SOAK))
+    changes = git("status", "--porcelain", "--", ".", f":!{soak.RECORD}")
     return (git("rev-parse", "--short=10", "HEAD") or "unknown") + ("-dirty" if changes else "")
 
 

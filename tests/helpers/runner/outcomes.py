@@ -28,8 +28,6 @@ class Outcome(msgspec.Struct, frozen=True):
     began_s: float = 0.0
     ended_s: float = 0.0
     on_real_nodes: bool = False
-    behaviours: tuple[str, ...] = ()
-    """The lines of docs/conformance.md that the test shows."""
     reason: str = ""
     """The beginning of the report of its failure, or why it was skipped."""
     has_late_freeze: bool = False
@@ -70,9 +68,8 @@ class _Writer:
         self._running[report.nodeid] = (began_s, result, reason)
         if report.when == "teardown" or report.failed:  # a worker that crashes reports no teardown
             is_real = report.nodeid.startswith(WITH_REAL_NODES) and bool({"root", "etcd"} & report.keywords.keys())
-            lines = tuple(str(line) for name, line in report.user_properties if name == "behaviour")
             is_late = LATE_FREEZE in map(tuple, report.user_properties)
-            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, lines, reason, is_late))
+            self._write(Outcome(report.nodeid, result, began_s, boot_time_s(), is_real, reason, is_late))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:
@@ -96,5 +93,3 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if only := config.getoption("only"):
         items[:] = [item for item in items if item.nodeid in only]
-    for item in items:
-        item.user_properties += [("behaviour", line) for mark in item.iter_markers("conformance") for line in mark.args]

@@ -91,14 +91,6 @@ class Run:
     def with_result(self, result: Result) -> list[str]:
         return [name for name, outcome in self.outcomes.items() if outcome.result == result]
 
-    def passed_behaviours(self) -> set[str]:
-        """Return the lines of the conformance list that have a test in this run that passed, and none that failed."""
-        passed, failed = (
-            {line for name in self.with_result(result) for line in self.outcomes[name].behaviours}
-            for result in ("passed", "failed")
-        )
-        return passed - failed
-
     def check(self, heading: str, advice: str, find_problems: Callable[[], str]) -> None:
         """Run a check that is no test. It returns its problems as text."""
         self.say(f"\n== {heading}")

@@ -44,8 +44,6 @@ class Entry(msgspec.Struct, frozen=True, kw_only=True):
     passed: int
     failed: tuple[str, ...] = ()
     repeated: tuple[str, ...] = ()
-    behaviours: tuple[str, ...] = ()
-    """The lines of docs/conformance.md whose tests have passed."""
 
 
 def read_parts(root: Path) -> dict[str, Part]:
@@ -90,11 +88,6 @@ def stale_parts(parts: Iterable[str], record: Sequence[Entry], counts: Callable[
     passes = {part: run for part, run in last.items() if run and run.result == "passed"}
     stale = [part for part in last if part not in passes or not counts(passes[part].commit)]
     return sorted(stale, key=lambda part: passes[part].date if part in passes else "")
-
-
-def recorded_behaviours(parts: Iterable[str], record: Sequence[Entry]) -> frozenset[str]:
-    """Return the lines of the conformance list whose tests have passed in the last run of their part."""
-    return frozenset(line for run in last_runs(parts, record).values() if run for line in run.behaviours)
 
 
 def failed_seeds(part: str, record: Sequence[Entry]) -> dict[int, set[str]]:

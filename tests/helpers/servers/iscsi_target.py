@@ -29,7 +29,7 @@ _NONE, _READ, _WRITE = 0, 1, 2
 
 
 class _Sense(ctypes.Structure):
-    _fields_ = [  # type: ignore[mutable-override]
+    _fields_ = [
         ("error_type", ctypes.c_ubyte),
         ("key", ctypes.c_int),
         ("ascq", ctypes.c_int),
@@ -39,7 +39,7 @@ class _Sense(ctypes.Structure):
 class _Task(ctypes.Structure):
     """The struct scsi_task of libiscsi, up to the last field that is read here. Later ones differ between releases."""
 
-    _fields_ = [  # type: ignore[mutable-override]
+    _fields_ = [
         ("status", ctypes.c_int),
         ("cdb_size", ctypes.c_int),
         ("xfer_dir", ctypes.c_int),
@@ -52,7 +52,7 @@ class _Task(ctypes.Structure):
 
 
 class _OutData(ctypes.Structure):
-    _fields_ = [("size", ctypes.c_size_t), ("data", ctypes.c_char_p)]  # type: ignore[mutable-override]
+    _fields_ = [("size", ctypes.c_size_t), ("data", ctypes.c_char_p)]
 
 
 def _library() -> ctypes.CDLL:

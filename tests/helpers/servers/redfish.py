@@ -47,7 +47,7 @@ class Controller(ThreadingHTTPServer):
 
 
 class Request(BaseHTTPRequestHandler):
-    server: Controller  # type: ignore[mutable-override]
+    server: Controller
     timeout: ClassVar[float | None] = 10.0
 
     def do_GET(self) -> None:

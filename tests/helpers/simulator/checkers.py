@@ -88,7 +88,7 @@ class Checker(MutableState):
         self.acting.pop(node, None)
 
     def intent_changed(self, group: str, before: object, after: object, now: float) -> None:
-        """Check that no node changed the desired state of a group, which only people may change (behaviours 03 §5)."""
+        """Check that no node changed the desired state of a group, which only people may change."""
         if before != after:
             raise Violation(
                 f"desired state: a node changed it for group {group} from {before} to {after} at {now:.3f} s"

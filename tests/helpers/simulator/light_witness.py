@@ -385,7 +385,7 @@ class TwoAndWitness:
                 leads=leads,
                 silent_s=1.0,
                 head_start=True,
-                voters=own,  # type: ignore[arg-type]
+                voters=own,
                 applied=believes or one.reported,
                 confirmed=believes or bool(one.barrier and one.committed >= one.barrier and not _changes_votes(one)),
                 wanted=self.ceding,

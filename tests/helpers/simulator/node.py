@@ -179,7 +179,7 @@ class SimNode(Machine):
         self._media.alive.discard(self.number)
         self._checker.all_off(self.number)
         self._checker.acts_no_more(self.number)
-        self.timeline.at(self.frozen_until, lambda generation=self.generation: self._thaw(generation))  # type: ignore[misc]
+        self.timeline.at(self.frozen_until, lambda generation=self.generation: self._thaw(generation))
 
     def suspend(self, for_s: float) -> None:
         """Stop all processes of the node and also its clock, as a hypervisor does with a suspended guest.

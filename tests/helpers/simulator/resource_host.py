@@ -239,7 +239,7 @@ class SimHost:
 
     def _obey(self, message: tuple[str, Command]) -> None:
         if self.kept is not None:
-            self._after_thaw.append(lambda connection=self._connection: self._obey_over(connection, message))  # type: ignore[misc]
+            self._after_thaw.append(lambda connection=self._connection: self._obey_over(connection, message))
             return
         group, command = message
         match command:

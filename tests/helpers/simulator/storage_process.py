@@ -212,5 +212,5 @@ def _now[T](work: Coroutine[Any, Any, T]) -> T:
     try:
         work.send(None)
     except StopIteration as end:
-        return end.value  # type: ignore[no-any-return]
+        return end.value
     raise RuntimeError("the twin of the quorum storage waited")

@@ -18,7 +18,7 @@ class World(SimCluster):
         """When the whole cluster had recovered from the last fault; 0.0 if it has not recovered yet."""
         self.at(options.quiet_after_s, self._quiet)
         for fault in options.faults:
-            self.at(fault.at_s, lambda fault=fault: inject(self, fault))  # type: ignore[misc]
+            self.at(fault.at_s, lambda fault=fault: inject(self, fault))
 
     def run(self, until: float | None = None) -> None:
         """Run all events up to `until`, or to the end. Raise Violation if the cluster breaks a promise.

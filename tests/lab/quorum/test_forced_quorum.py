@@ -53,7 +53,6 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         assert two.cli_json("quorum", "show")["model"] == "node_majority"
 
 
-@pytest.mark.conformance("QU-24")
 @pytest.mark.soak
 def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> None:
     """Node2 went on alone and failed. The older data of node1 become those of the cluster, also for node2."""
@@ -107,7 +106,6 @@ def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet
 
 
 @pytest.mark.timeout(180)
-@pytest.mark.conformance("QU-23")
 def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(three: Scenario) -> None:
     lab = three.lab
     forced = ("--force-quorum", "--without", "node2", "--without", "node3", "--cluster", lab.plan.name)
@@ -145,7 +143,6 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("QU-25")
 def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Scenario) -> None:
     lab = three.lab
     for node in (1, 2, 3):

@@ -41,7 +41,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
 
 def voters_up(scenario: Scenario) -> int:
     try:
-        return len(scenario.cli_json("status")["store"]["voters_up"])  # type: ignore[index]
+        return len(scenario.cli_json("status")["store"]["voters_up"])
     except LabError:
         return 0
 

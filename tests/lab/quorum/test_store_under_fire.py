@@ -54,10 +54,10 @@ def test_every_acknowledged_write_survives_the_kill_of_any_member(three_machines
     try:
         for fallen in (("node1",), ("node2",), ("node3",), NODES, ("node3", "node1")):
             goal = len(numbers(log)) + WRITES
-            until(f"{WRITES} more writes before the end of {fallen}", lambda g=goal: len(numbers(log)) >= g)  # type: ignore[misc]
+            until(f"{WRITES} more writes before the end of {fallen}", lambda g=goal: len(numbers(log)) >= g)
             for node in fallen:
                 lab.kill(node, ["etcd"])
-            until("the members are back", lambda f=fallen: all(members(lab, node) for node in f))  # type: ignore[misc]
+            until("the members are back", lambda f=fallen: all(members(lab, node) for node in f))
         goal = len(numbers(log)) + WRITES
         until("writes go on", lambda: len(numbers(log)) >= goal)
     finally:

@@ -119,7 +119,6 @@ def noticed(scenario: Scenario, began_s: float) -> list[object]:
     return [*outages.find_outages(probes, INTERRUPTION_MS)]
 
 
-@pytest.mark.conformance("QU-03")
 def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Scenario) -> None:
     path = start_writer(two, "node1", "owner-dies", 30.0)
     two.lab.power_off("node1")
@@ -141,7 +140,6 @@ def test_program_keeps_its_process_when_the_idle_node_loses_power(two: Scenario)
     check_survivor_keeps_its_program(two.lab, 1, lambda: two.lab.power_off(2))
 
 
-@pytest.mark.conformance("QU-28")
 def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
     two.lab.power_off("node2")
     two.wait_until("node1 goes on alone", lambda: two.has_voters_up(1))

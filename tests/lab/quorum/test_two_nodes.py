@@ -61,7 +61,7 @@ def up(scenario: Scenario) -> set[str]:
         nodes = scenario.cli_json("node", "list")["nodes"]
     except LabError:
         return set()
-    return {str(node["name"]) for node in nodes if node["state"] == "up"}  # type: ignore[attr-defined]
+    return {str(node["name"]) for node in nodes if node["state"] == "up"}
 
 
 def refused(scenario: Scenario, *words: str) -> str:
@@ -73,7 +73,6 @@ def refused(scenario: Scenario, *words: str) -> str:
     return done.stderr
 
 
-@pytest.mark.conformance("QU-03", "QU-06", "QU-12", "QU-29", "CF-08", "CF-06")
 @pytest.mark.shows("promise 2", "node_and_disk_majority", "directory")
 def test_group_and_storage_fail_over_and_lost_owner_later_gets_newest_store_alone(
     two: Scenario,
@@ -101,7 +100,6 @@ def test_program_keeps_its_process_when_the_idle_holder_of_the_storage_is_lost(t
     check_survivor_keeps_its_program(two.lab, 3 - idle, lambda: two.lab.power_off(idle))
 
 
-@pytest.mark.conformance("QU-04", "QU-13")
 def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
     for node in (1, 2):
@@ -117,16 +115,15 @@ def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scena
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("QU-11")
 def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
     shown = two.cli_json("quorum", "show")
-    assert (shown["needed"], len(shown["voters"])) == (2, 2)  # type: ignore[arg-type]
+    assert (shown["needed"], len(shown["voters"])) == (2, 2)
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(2, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
     shown = two.cli_json("quorum", "show")
-    assert [voter["name"] for voter in shown["voters"] if voter["votes"]] == ["quorum resource"]  # type: ignore[attr-defined]
+    assert [voter["name"] for voter in shown["voters"] if voter["votes"]] == ["quorum resource"]
     assert two.server_pid(two.lab.machine(1)) == server
     away = "node2" if holder(two) == "node1" else "node1"
     two.lab.power_off(away)
@@ -158,7 +155,6 @@ def test_invalid_quorum_settings_are_refused(two: Scenario) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.conformance("QU-05", "QU-13")
 def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -> None:
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
@@ -209,7 +205,6 @@ def execute(*words: str) -> str:
     return subprocess.run(words, check=True, capture_output=True, text=True).stdout.strip()
 
 
-@pytest.mark.conformance("QU-27", "QU-13")
 def test_group_stays_online_when_writes_to_the_quorum_storage_hang(
     two: Scenario, freezing: Callable[[str], str]
 ) -> None:

@@ -90,7 +90,6 @@ def test_a_witness_gets_new_keys_when_they_are_replaced(lab: Lab, witness: Witne
 
 
 @pytest.mark.shows("witness")
-@pytest.mark.conformance("QU-03", "QU-04", "QU-29")
 def test_node_with_old_data_gets_the_newest_data_from_the_witness(lab: Lab, witness: Witness) -> None:
     lab.power_off(2)
     until("node2 is missed", lambda: voters(lab) == ["node1", "witness host"], TIMEOUT_S)

@@ -15,7 +15,6 @@ pytestmark = [pytest.mark.soak]
 @pytest.mark.parametrize(
     "script",
     [
-        "scripts/conformance",
         "scripts/messages",
         "scripts/properties",
         "scripts/type-reference",

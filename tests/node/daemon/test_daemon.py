@@ -73,7 +73,6 @@ async def test_status_shows_problems_with_the_certificates_of_cas_and_witness_ho
 
 
 @pytest.mark.etcd
-@pytest.mark.conformance("SL-04")
 async def test_running_daemon_uses_a_changed_log_level_of_the_cluster(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -113,14 +113,12 @@ async def connected(
             await asyncio.gather(*host.handlers)
 
 
-@pytest.mark.conformance("RM-04")
 def test_resource_with_a_separate_monitor_shares_its_host_with_no_other() -> None:
     assert resource_host_name(WEB) == resource_host_name(OTHER) == SHARED_HOST_NAME
     assert resource_host_name(replace(WEB, separate_monitor=True)) == "own-3f6e1c2a"
     assert resource_host_name(replace(OTHER, separate_monitor=True)) == "own-77aa00bb"
 
 
-@pytest.mark.conformance("RM-05")
 def test_open_message_contains_the_specification_the_group_and_dependencies() -> None:
     spec = ResourceSpec(
         id="i", name="n", type="t", group="g", stored_properties={"a": 1}, looks_alive_poll_interval_ms=1,

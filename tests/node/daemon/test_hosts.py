@@ -9,7 +9,6 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 
-import pytest
 from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
@@ -370,7 +369,6 @@ async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_p
             node.step()
 
 
-@pytest.mark.conformance("RS-13", "RM-04")
 async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_next_time(tmp_path: Path) -> None:
     async with AsyncExitStack() as last, restarted(tmp_path, BOTH) as node:
         # Since Python 3.12, `async with` would wait for the connection of the node.

@@ -110,7 +110,6 @@ def after_a_clean_stop() -> tuple[AuthorityView, Membership]:
     return view, Membership(1, FAST_TIMINGS, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
 
 
-@pytest.mark.conformance("QU-25")
 @pytest.mark.parametrize("prevented", [True, False])
 def test_node_that_prevents_quorum_asks_for_admission_but_never_forms_a_cluster(prevented: bool) -> None:
     view, membership = after_a_clean_stop()

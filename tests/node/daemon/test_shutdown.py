@@ -34,7 +34,7 @@ class Node(SmallNode):
 
     def group(self, owner: int, **resource: object) -> None:
         self.know(f"{keys.SPEC_GROUP}g", GroupSpec(id="g", name="g"))
-        made = ResourceSpec(id="r", name="r", type="t", group="g", **resource)  # type: ignore[arg-type]
+        made = ResourceSpec(id="r", name="r", type="t", group="g", **resource)
         self.know(f"{keys.SPEC_RESOURCE}r", made)
         assigned = Assignment(group="g", owner=owner, incarnation=f"{owner}.a", number=1)
         self.know(f"{keys.ASSIGNMENT}g", assigned)

@@ -99,7 +99,7 @@ def test_next_program_reads_exactly_the_state_that_was_written(loop: SentinelLoo
 def test_every_time_of_the_lease_reaches_the_next_program(loop: SentinelLoop, tmp_path: Path) -> None:
     state = state_of(loop)
     times = {one.name: 1.0 + n for n, one in enumerate(dataclasses.fields(state.loop.lease)) if one.type == "float"}
-    lease = dataclasses.replace(state.loop.lease, **times)  # type: ignore[arg-type]
+    lease = dataclasses.replace(state.loop.lease, **times)
     write(tmp_path / "state", dataclasses.replace(state, loop=dataclasses.replace(state.loop, lease=lease)), KEY)
     loop.lease.restore(read(tmp_path / "state", KEY).loop.lease)
     assert loop.lease.state() == lease

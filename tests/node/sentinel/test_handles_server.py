@@ -235,7 +235,7 @@ def test_terminating_all_handles_leaves_no_file_descriptor_open(server: ServerUn
     for number in range(5):
         server.server.handles.add(server.process(), "shared")
         server.server.terminate_all(f"1.{number}", server.children)
-        turn_until(server.selector, lambda number=number: f"1.{number}" in server.confirmed)  # type: ignore[misc]
+        turn_until(server.selector, lambda number=number: f"1.{number}" in server.confirmed)
     assert open_files() == before
 
 

@@ -126,7 +126,6 @@ def test_invalid_datagrams_are_dropped(selector: selectors.BaseSelector, port: i
     assert two.received == [("a", beat(1, 1))]
 
 
-@pytest.mark.conformance("SL-01")
 def test_heartbeats_with_the_key_of_another_cluster_are_dropped(selector: selectors.BaseSelector, port: int) -> None:
     """Each node then gets a heartbeat with its own key from the same address: it arrives, and all before it did not."""
     foreign = b"x" * 32
@@ -204,7 +203,6 @@ def test_renamed_network_receives_heartbeats_of_nodes_that_know_the_old_name(
     assert two.received == [("x", beat(1, 1))]
 
 
-@pytest.mark.conformance("NW-05")
 def test_removed_network_carries_no_heartbeats_and_the_other_network_does(
     selector: selectors.BaseSelector, port: int
 ) -> None:

@@ -18,7 +18,6 @@ from quorate.wire import sentinel_channel as channel
 BEAT_S = DEFAULT_TIMINGS.heartbeat_s
 
 
-@pytest.mark.conformance("MB-12")
 @pytest.mark.parametrize("length", [0, 3, 10])
 def test_the_last_heartbeats_of_a_lost_path_are_logged(length: int, capsys: pytest.CaptureFixture[str]) -> None:
     exchange = HeartbeatExchange(PeerSessions(1), PeerTimings(DEFAULT_TIMINGS.pace))

@@ -62,7 +62,6 @@ def test_peer_that_still_uses_the_old_timings_is_not_suspected(before: tuple[int
     assert loop.timings == effective_timings("default", *after)
 
 
-@pytest.mark.conformance("MB-01")
 def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> None:
     loop = listening()
     loop.set_timings(effective_timings("default", 100, 4), 0.0)
@@ -72,7 +71,6 @@ def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> Non
     assert found[0] == pytest.approx(last_s + 0.4, abs=0.011)
 
 
-@pytest.mark.conformance("MB-02")
 def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
     paces = PeerTimings(DEFAULT_TIMINGS.pace, {2: HeartbeatTiming(0.1, 0.3), 3: HeartbeatTiming(0.22, 1.1)})
     loop = SentinelLoop(1, DEFAULT_TIMINGS, session=1, boot_id="b", ended="", paces=paces, now=0.0)
@@ -93,7 +91,6 @@ def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
         assert serials == list(range(serials[0], serials[0] + len(serials)))
 
 
-@pytest.mark.conformance("MB-02")
 def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
     near, far = Peer(2, "2.x"), Peer(3, "3.x")
     loop = SentinelLoop(

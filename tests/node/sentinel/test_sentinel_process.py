@@ -113,7 +113,6 @@ def test_killed_daemon_is_restarted_and_coordinates_the_cluster_again(running: N
     running.close()  # it can still lose its lease, so no other test may use it
 
 
-@pytest.mark.conformance("RM-01")
 def test_daemon_continues_when_the_resource_host_is_killed(running: Node) -> None:
     service, previous = running.process("quorate.node.daemon.main"), running.process("quorate.resource_host")
     assert service != previous

@@ -57,7 +57,7 @@ def contents(directory: Path) -> list[str]:
 
 def new_cluster(**fields: object) -> NewCluster:
     given = {"name": "alpha", "node_name": "node1", "networks": {"a": "127.0.1.1/24"}, **fields}
-    return NewCluster(**given)  # type: ignore[arg-type]
+    return NewCluster(**given)
 
 
 def refused(work: Callable[[], object]) -> set[str]:
@@ -83,7 +83,6 @@ def test_cluster_create_writes_identity_saved_cluster_settings_and_private_keys(
     assert not installer.staging_directory(file_paths).exists()
 
 
-@pytest.mark.conformance("CF-13")
 def test_cluster_create_reports_the_start_and_the_end_of_each_phase(tmp_path: Path) -> None:
     reports = list[SetupProgress]()
     create_cluster(FilePaths(tmp_path / "machine"), new_cluster(), reports.append)
@@ -199,7 +198,7 @@ def test_new_node_is_taken_back_if_its_identity_may_not_last(
 
 def token_word(**fields: object) -> str:
     given = {"endpoints": (("127.0.0.1", 1),), "fingerprint": bytes(32), "secret": bytes(16), "expires_s": 9, **fields}
-    return encode_token(JoinToken(**given))  # type: ignore[arg-type]
+    return encode_token(JoinToken(**given))
 
 
 def test_token_is_valid_with_added_spaces_line_breaks_and_capital_letters() -> None:
@@ -224,7 +223,7 @@ def test_damaged_token_is_refused_without_asking_the_cluster(tmp_path: Path, dam
 
 def joining(word: str, **fields: object) -> JoinOptions:
     given = {"node_name": "node4", "networks": NETWORKS, "version": "1", **fields}
-    return JoinOptions(token=word, **given)  # type: ignore[arg-type]
+    return JoinOptions(token=word, **given)
 
 
 def never(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
@@ -343,7 +342,6 @@ async def test_all_reasons_to_refuse_a_join_are_reported_together(running: Runni
     await running.join(joining(word))  # the token is still valid after the refusals
 
 
-@pytest.mark.conformance("SL-01")
 async def test_machine_cannot_join_with_a_token_that_the_cluster_did_not_issue(running: RunningNode) -> None:
     token = decode_token(await running.token())
     word = encode_token(JoinToken(token.endpoints, token.fingerprint, bytes(16), token.expires_s))

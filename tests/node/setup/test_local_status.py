@@ -39,7 +39,6 @@ def become_a_node(file_paths: FilePaths) -> None:
     create_cluster(file_paths, SetupOptions(name="alpha", node_name="n1", networks={"a": "127.0.1.1/24"}, fabric=False))
 
 
-@pytest.mark.conformance("CF-15")
 def test_machine_state_is_not_installed_not_configured_not_running_or_running(
     file_paths: FilePaths, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -68,7 +67,6 @@ def test_state_of_a_node_with_a_damaged_identity_can_still_be_read(file_paths: F
     assert [problem.code for problem in found.problems] == ["identity_damaged"]
 
 
-@pytest.mark.conformance("CF-19")
 def test_clean_up_archives_all_state_of_a_stopped_node_and_deletes_nothing(file_paths: FilePaths) -> None:
     assert clean_up_node_state(file_paths, force=True) is None
     become_a_node(file_paths)

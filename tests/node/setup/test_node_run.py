@@ -112,7 +112,6 @@ def test_start_loads_no_python_module_from_the_working_directory(file_paths: Fil
     assert "sentinel: the node was not started: IsADirectoryError" in done.stderr
 
 
-@pytest.mark.conformance("QU-25")
 @pytest.mark.parametrize(("value", "prevents"), [("1", True), ("yes", True), ("0", False), ("no", False), ("", False)])
 async def test_node_may_form_the_cluster_unless_the_environment_prevents_it(
     file_paths: FilePaths, monkeypatch: pytest.MonkeyPatch, value: str, prevents: bool

@@ -69,7 +69,7 @@ async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) 
         context = GivenContext(world.view, world.store)
         task = AlertTask(context, world.alert_sender, world.secret_keys, read, world.entropy)
         clock = world.wall_time_s()
-        context.wall_time_s = lambda: clock  # type: ignore[method-assign]
+        context.wall_time_s = lambda: clock
         assert not await task.update_alerts(0.0)
         clock += ALERT_DELAY_S["error"]
         assert await task.update_alerts(60.0)
@@ -92,7 +92,7 @@ async def test_receiver_that_never_responds_delays_nobody_else(tmp_path: Path) -
     async with faces_world(tmp_path) as world:
         for name in ("ops", "slow"):
             made = NewAlertReceiver(name=name, properties={"mode": "webhook", "target": "https://chat.example.org/7"})
-            await run(world, lambda v, c, made=made: create_receiver(v, made, c))  # type: ignore[misc]
+            await run(world, lambda v, c, made=made: create_receiver(v, made, c))
         context, sender = GivenContext(world.view, world.store), PartlySilentSender()
         context.clock = world.wall_time_s
         task = AlertTask(context, sender, world.secret_keys, no_problems, world.entropy)
@@ -100,7 +100,7 @@ async def test_receiver_that_never_responds_delays_nobody_else(tmp_path: Path) -
 
         async def begin_alert(number: int) -> None:
             fields = {"severity": "error", "kind": "k", "subject": "", "what": "", "next_step": ""}
-            alert = Alert(id=f"{number}", began_s=began_s + number / 1000, **fields)  # type: ignore[arg-type]
+            alert = Alert(id=f"{number}", began_s=began_s + number / 1000, **fields)
             await world.put((keys.ALERT + alert.id, alert))
 
         async def deliver() -> None:

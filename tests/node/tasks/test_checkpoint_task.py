@@ -104,7 +104,6 @@ async def owner(world: NodeInMemory, path: Path, node: int = 1, *, secret: bool 
     return made
 
 
-@pytest.mark.conformance("CK-01", "CK-02", "CK-03")
 async def test_files_saved_while_online_are_restored_before_the_next_start(world: NodeInMemory, tmp_path: Path) -> None:
     path = tmp_path / "state"
     first = await owner(world, path)
@@ -128,7 +127,6 @@ async def test_files_saved_while_online_are_restored_before_the_next_start(world
     assert not second.failed
 
 
-@pytest.mark.conformance("CK-01")
 async def test_files_that_a_resource_writes_while_it_stops_are_saved_and_restored(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
@@ -159,7 +157,6 @@ async def test_node_that_no_longer_owns_the_group_saves_no_checkpoint(world: Nod
     assert world.engine.engine.revision == revision
 
 
-@pytest.mark.conformance("CK-07")
 @pytest.mark.parametrize("secret", [False, True])
 async def test_secret_checkpoint_never_reaches_the_store_in_clear_text(
     world: NodeInMemory, tmp_path: Path, secret: bool
@@ -316,7 +313,7 @@ async def test_without_store_a_resource_starts_only_under_the_same_assignment(
         async def read(self, **_: object) -> object:
             raise StoreUnavailable("no majority")
 
-    here.keeper._store = Gone()  # type: ignore[assignment]
+    here.keeper._store = Gone()
     await here.bring_online(1)
     assert here.given[-1][1] == "two", "it was online here under this assignment: what is here is the newest"
     given = len(here.given)

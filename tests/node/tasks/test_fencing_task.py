@@ -41,7 +41,7 @@ BAD = FenceAgentResult(1, "no answer")
 
 
 def device(name: str, plug: str = "7", **more: object) -> FenceDevice:
-    return FenceDevice(name=name, agent="fence_twin", plugs={"3": plug}, **more)  # type: ignore[arg-type]
+    return FenceDevice(name=name, agent="fence_twin", plugs={"3": plug}, **more)
 
 
 @dataclass
@@ -195,9 +195,9 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
 
         async def slow(agent: str, inputs: object, timeout_s: float) -> FenceAgentResult:
             await made.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a")))
-            return await called(agent, inputs, timeout_s)  # type: ignore[arg-type]
+            return await called(agent, inputs, timeout_s)
 
-        made.agents.call = slow  # type: ignore[method-assign]
+        made.agents.call = slow
         await keeper.fence(FenceTarget(3, "3.a", SUSPICION.id))
         await made.look()
         assert power_off_attestation_of(made.view.authority.members[3].record) is None

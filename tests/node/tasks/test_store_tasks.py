@@ -107,7 +107,7 @@ async def test_newest_changes_are_listed_without_reading_the_older_ones(world: N
     class OnlyPages:
         read_page = store.read_page
 
-    world.store = OnlyPages()  # type: ignore[assignment]
+    world.store = OnlyPages()
     assert await list_history(world, PageRequest(limit=2), "") == replace(whole, changes=whole.changes[:2])
     world.store = store
     await store.commit([], [Put(keys.AUDIT + "X", b"damaged")])
@@ -136,7 +136,7 @@ async def test_search_reads_the_history_in_batches_and_ignores_later_changes(wor
             await store.commit([], [Put(keys.AUDIT + "LATER", record("web"))])
             return found
 
-    world.store = Batches()  # type: ignore[assignment]
+    world.store = Batches()
     found, expected = await list_history(world, PageRequest(limit=3), "web"), ids[1::2][::-1]
     assert ([one.id for one in found.changes], found.total) == (expected[:3], len(expected))
     assert sizes == [BATCH_SIZE, BATCH_SIZE, 2]
@@ -164,7 +164,7 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
             return await world.store.commit(guards, writes, timeout_s=timeout_s)
 
     context = context_of(world)
-    context.store = Late()  # type: ignore[assignment]
+    context.store = Late()
     await RetentionTask(context).check()
     assert (await list_history(world, UNPAGINATED_REQUEST, "")).total == 1
 

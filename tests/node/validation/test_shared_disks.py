@@ -23,7 +23,7 @@ def test_second_machine_sees_the_reservation_and_is_refused_until_the_first_one_
 ) -> None:
     with running_target(tmp_path) as target:
         disks = [OpenDisk(*(target.path(name) for _ in range(paths))) for name in ("one", "two")]
-        first, second = (ReservationTest(["disk"], SECRET, own, lambda _, own=own: disks[own]) for own in range(2))  # type: ignore[misc]
+        first, second = (ReservationTest(["disk"], SECRET, own, lambda _, own=own: disks[own]) for own in range(2))
         assert second.try_reserve() == {"disk": "not_seen"}
         assert first.hold() == {"disk": "held"}
         assert second.try_reserve() == {"disk": "refused"}

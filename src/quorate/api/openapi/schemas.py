@@ -23,7 +23,7 @@ Json = dict[str, Any]
 
 _REFERENCES: Final = "#/components/schemas/"
 _FOR_DEVELOPERS: Final = re.compile(
-    r"\s*\((?:behaviours|design|decision)[^)]*\)|\s*(?:See behaviours|Raises? |May raise )[^.]*\."
+    r"\s*\((?:design|decision)[^)]*\)|\s*(?:Raises? |May raise )[^.]*\."
     r"|\s*\([^()]*`[a-z_]+(?:\.[a-z_]+)+`\)"
 )
 """Matches references to internal documents and modules, and sentences about exceptions."""

@@ -1,4 +1,4 @@
-"""Create a backup of the cluster database (behaviours 02 §9.1).
+"""Create a backup of the cluster database.
 
 A backup is one linearizable read of the whole database, so it includes every acknowledged change. The web console's
 password hashes and sessions are left out, so that a leaked backup cannot be used to crack passwords.

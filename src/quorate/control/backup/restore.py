@@ -1,4 +1,4 @@
-"""Restore a backup into a running cluster (behaviours 02 §9.1, DB-09, DB-10).
+"""Restore a backup into a running cluster.
 
 The restore first validates the whole backup. It then stops the groups that differ from the backup. Finally, it writes
 the differences in batches until none are left (`control.backup.restore_plan`).
@@ -240,7 +240,7 @@ async def _restore_desired_state(
     await execute(context, command, change_context)
 
 
-# Restore checkpoint files from a backup (behaviours 02 §9.2 K-5). The files are written before the specs of the
+# Restore checkpoint files from a backup. The files are written before the specs of the
 # resources that use them, so if a restore is interrupted between the two steps, the next restore repeats both. If a
 # resource already matches the backup, its files are not restored, because the current ones are newer. Files of secret
 # checkpoints are encrypted for their own cluster, so they are not restored into another one.

@@ -1,4 +1,4 @@
-"""Read the parts of a backup that a restore uses (behaviours 02 §9.1).
+"""Read the parts of a backup that a restore uses.
 
 These are the configured objects of all kinds, the desired states of groups, checkpoints, and the key-value data of
 groups and resources. A restore ignores membership, votes, owners, users, tokens and the history.

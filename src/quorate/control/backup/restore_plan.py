@@ -1,4 +1,4 @@
-"""Compute what a restore must change, and build the transactions for it (behaviours 02 §9.1).
+"""Compute what a restore must change, and build the transactions for it.
 
 The differences between the cluster and the backup are split into atomic parts, typically one per group. They are
 recomputed before each transaction, so an interrupted restore can be run again. A group must be offline while the

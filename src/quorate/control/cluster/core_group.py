@@ -1,4 +1,4 @@
-"""Manage the virtual IP and DNS name of the cluster itself (behaviours 01 §6 and §11, decision 0174).
+"""Manage the virtual IP and DNS name of the cluster itself (decision 0174).
 
 Both are resources in the core group. The cluster starts this group first, but other groups do not wait for it.
 """

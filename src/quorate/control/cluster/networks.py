@@ -1,4 +1,4 @@
-"""Commands that change or rename networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7)."""
+"""Commands that change or rename networks and network interfaces."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def requested_network(spec: NetworkSpec, given: Mapping[str, PropertyValue], pro
     values = parse_common_properties(NETWORK_SCHEMA, {n: v for n, v in given.items() if v is not None}, "")[0]
     if "metric" in values and values.get("auto_metric") is True:
         problems.append(error("metric_contradiction", where="properties.metric"))
-    # A metric that is set turns auto_metric off (behaviours 01 §5.2).
+    # A metric that is set turns auto_metric off.
     return replace(wanted, auto_metric=False) if "metric" in values else wanted
 
 

@@ -1,4 +1,4 @@
-"""Commands that change the cluster's properties, name and compatibility version (behaviours 02 §2, §3)."""
+"""Commands that change the cluster's properties, name and compatibility version."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Set the quorum model, and the witness or shared storage that it uses (behaviours 02 §8).
+"""Set the quorum model, and the witness or shared storage that it uses.
 
 The command only writes the desired settings. The coordinator node then adjusts the votes (see `core.quorum.votes`).
 """

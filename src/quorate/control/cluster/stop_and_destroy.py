@@ -1,4 +1,4 @@
-"""The commands `cluster stop` and `cluster destroy` (behaviours 02 §3.2, §3.3).
+"""The commands `cluster stop` and `cluster destroy`.
 
 One transaction tells all running nodes to stop, so no group fails over. Each node exits only after all nodes have
 recorded their stop, because the store needs a quorum until then. After `cluster destroy`, each node also archives its

@@ -2,7 +2,7 @@
 
 A subscriber resumes by giving the id of the last event that it received. If that event is no longer in the buffer, the
 subscriber first gets a `reconnected` event. Events may then have been lost, so the subscriber must reread the cluster
-state (behaviours 06 A-13).
+state.
 """
 
 from __future__ import annotations

@@ -167,7 +167,7 @@ def find_incident(
 
 
 def interface_name(view: ClusterView, network: NetworkSpec, interface: NetworkInterface) -> str:
-    """Return the name of a network interface, in the form `<node> - <adapter>` (behaviours 01 §5.5).
+    """Return the name of a network interface, in the form `<node> - <adapter>`.
 
     If the adapter is not known, the name of the network takes its place.
     """

@@ -1,4 +1,4 @@
-"""Wait until an operation is done, has failed, or times out (behaviours 06 A-6).
+"""Wait until an operation is done, has failed, or times out.
 
 A wait condition is evaluated whenever the cached cluster state changes. A timeout does not cancel the operation.
 """

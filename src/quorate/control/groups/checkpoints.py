@@ -1,7 +1,7 @@
 """Commands for checkpoints: files and directories that the cluster copies to a resource's new owner.
 
 A checkpoint is part of its resource's configuration, and is backed up, restored and deleted with the resource. These
-commands do not affect the running resource (behaviours 02 §9.2).
+commands do not affect the running resource.
 """
 
 from __future__ import annotations

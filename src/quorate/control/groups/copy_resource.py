@@ -1,4 +1,4 @@
-"""Copy a resource with its properties, checkpoints, possible owners and dependencies (behaviours 03 §4).
+"""Copy a resource with its properties, checkpoints, possible owners and dependencies.
 
 The resources that the original depends on are copied too, either on request or if the copy goes to another group. All
 copies are validated like new resources, and created in one transaction. They stay offline, so that the administrator

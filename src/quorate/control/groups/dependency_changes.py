@@ -1,4 +1,4 @@
-"""Add or remove a single dependency of a resource, and query dependencies (behaviours 03 §3).
+"""Add or remove a single dependency of a resource, and query dependencies.
 
 `control.groups.resource_definition` validates the resulting dependency expression.
 """
@@ -131,7 +131,7 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
 
 
 # Find which dependent resources go offline with a resource, and which stay online thanks to "or" dependencies. The
-# result applies while the resource is offline, whether or not it will be restarted (behaviours 03 §3.2).
+# result applies while the resource is offline, whether or not it will be restarted.
 class _OfflineImpact(LocalValue):
     """The effect on dependent resources if one resource goes offline.
 

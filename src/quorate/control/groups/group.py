@@ -1,4 +1,4 @@
-"""Commands that create, change, delete, start and stop groups (behaviours 03 §4 to §6).
+"""Commands that create, change, delete, start and stop groups.
 
 The commands only record the desired state. The cluster then starts or stops the resources asynchronously.
 """
@@ -126,7 +126,7 @@ def start_group(
 ) -> Transaction[ChangeResult]:
     """Start the group with all its resources, and reset its failure counts.
 
-    With `ignore_start_order`, the group does not wait for other groups (behaviours 03 §10.2). With `on_current_owner`,
+    With `ignore_start_order`, the group does not wait for other groups. With `on_current_owner`,
     the owner is checked first: if it may not run the group, the group moves or the command is refused. With
     `accept_loss`, the cluster promotes a replica without waiting for missing ones, which can lose data.
     """
@@ -206,7 +206,7 @@ def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason |
 
 
 def start_on_owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
-    """Return a problem if a placement rule forbids starting the group on its current owner (behaviours 03 §6.1)."""
+    """Return a problem if a placement rule forbids starting the group on its current owner."""
     assignment = get_group_assignment(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it

@@ -1,4 +1,4 @@
-"""Commands for group sets and for dependencies between groups (behaviours 03 §13).
+"""Commands for group sets and for dependencies between groups.
 
 `core.group_run.start_order` decides when a group starts.
 """

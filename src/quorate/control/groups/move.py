@@ -1,4 +1,4 @@
-"""Commands that move groups and cancel moves (behaviours 03 §10).
+"""Commands that move groups and cancel moves.
 
 These commands only write a request to etcd. The coordinator (the cluster's leader node) then executes, refuses or
 queues the request (`core.failover.moves`).
@@ -33,7 +33,7 @@ from quorate.schema.groups import MoveRequest
 def move_group(
     view: ClusterView, name: str, request: MoveRequest, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
-    """Request that the coordinator move the group to another node (behaviours 03 §10.1)."""
+    """Request that the coordinator move the group to another node."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
     target = find_node(view, request.to, problems, "to") if request.to else None
@@ -123,7 +123,7 @@ def _switchover_warnings(
 def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Cancel the move of a group.
 
-    A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.
+    A queued move is deleted. If the move has started, the group returns to its previous node.
     """
     spec = find_or_refuse(find_group, view, name)
     intent = view.intent(spec.id)

@@ -1,4 +1,4 @@
-"""Move a resource to another group, with all resources that are linked to it (behaviours 03 §4).
+"""Move a resource to another group, with all resources that are linked to it.
 
 Resources that are linked by a dependency or by start order must be in one group, so they move together. All of them
 must be offline, because the move would otherwise stop them.

@@ -1,4 +1,4 @@
-"""Commands that start, stop and delete resources (behaviours 03 §4 to §6).
+"""Commands that start, stop and delete resources.
 
 `control.groups.resource_definition` creates and changes resources.
 """
@@ -39,7 +39,7 @@ from quorate.schema.changes import RenameRequest
 def start_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Transaction[ChangeResult]:
-    """Start a resource, and any offline resources that it depends on (behaviours 03 §5)."""
+    """Start a resource, and any offline resources that it depends on."""
     spec = find_or_refuse(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
     needed = _resource_and_dependencies(spec, members)

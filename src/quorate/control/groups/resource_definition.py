@@ -1,4 +1,4 @@
-"""Commands that create and change resources (behaviours 03 §3 and §4, behaviours 05 §4)."""
+"""Commands that create and change resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Start and end maintenance mode for one resource (behaviours 03 §14.2).
+"""Start and end maintenance mode for one resource.
 
 During maintenance, the resource's failed health checks are ignored (`resource_host.lifecycle.state_machine`). If the
 resource stops for another reason, it is restarted as usual. A move, a failover or a node restart ends the maintenance.

@@ -1,4 +1,4 @@
-"""Start a group on a given node, in one request (behaviours 03 §6.2).
+"""Start a group on a given node, in one request.
 
 The request is validated both as a start (`control.groups.group`) and as a move (`control.groups.move`). The start and
 the move are written atomically, so the group does not first start on its old node.

@@ -1,4 +1,4 @@
-"""Remove a node from the cluster permanently (behaviours 02 §5.3).
+"""Remove a node from the cluster permanently.
 
 The command only writes a request to etcd. The node reads the request and leaves. The coordinator (the leader node) then
 removes the node's vote, etcd member and records (`core.membership.eviction_steps`).

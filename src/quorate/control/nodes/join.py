@@ -232,7 +232,7 @@ def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinRe
 
 
 def _recent_eviction_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
-    """Return a problem if a node was evicted less than `add_evict_delay_s` ago (behaviours 02 §5.1).
+    """Return a problem if a node was evicted less than `add_evict_delay_s` ago.
 
     The problem states the remaining wait, capped at `add_evict_delay_s` in case node clocks differ.
     """

@@ -1,4 +1,4 @@
-"""Commands that pause, resume, drain, stop, restart and rename nodes (behaviours 02 §7).
+"""Commands that pause, resume, drain, stop, restart and rename nodes.
 
 A pause, drain or stop only records the node's desired state. The cluster then moves the groups asynchronously.
 """
@@ -181,7 +181,7 @@ def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Probl
 
 
 def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...]:
-    """Warn if the cluster loses quorum when the node stops. The stop is still allowed (behaviours 02 §7.4)."""
+    """Warn if the cluster loses quorum when the node stops. The stop is still allowed."""
     voters = view.authority.voters
     left = voters & surviving_voters(view, {node.node})  # the remaining voters, including the quorum resource
     majority = majority_size(len(voters))

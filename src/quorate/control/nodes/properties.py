@@ -1,4 +1,4 @@
-"""Set the properties of a node, such as its voting weight and its fault domains (behaviours 02 §8.6).
+"""Set the properties of a node, such as its voting weight and its fault domains.
 
 The weight says whether the node may vote. The cluster adjusts the etcd votes asynchronously (`core.quorum.votes`).
 """

@@ -11,7 +11,7 @@ from quorate.model.records import unchanged_guard
 
 
 def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Clear the recorded failures of a node, so that it can be admitted immediately (behaviours 02 §6)."""
+    """Clear the recorded failures of a node, so that it can be admitted immediately."""
     node = find_or_refuse(find_node, view, name)
     known = view.node_failures.get(node.node)
     done = ChangeResult(id=str(node.node), name=node.name)

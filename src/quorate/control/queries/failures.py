@@ -1,7 +1,7 @@
 """Count resource failures across nodes, and find the problems of resources and groups.
 
 The counts come from the last status report of every node that ran the group. When a user clears the counts, earlier
-failures on all nodes are ignored (behaviours 03 §7.3). `core.group_run` decides what counts as a failure.
+failures on all nodes are ignored. `core.group_run` decides what counts as a failure.
 """
 
 from __future__ import annotations

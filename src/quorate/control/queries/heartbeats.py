@@ -1,4 +1,4 @@
-"""Show how often nodes send heartbeats to each other (behaviours 02 §4.1).
+"""Show how often nodes send heartbeats to each other.
 
 `control.queries.paths` shows which heartbeats really arrive.
 """

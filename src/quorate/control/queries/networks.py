@@ -1,4 +1,4 @@
-"""Show the networks and network interfaces of the cluster (behaviours 05 §6 and §7).
+"""Show the networks and network interfaces of the cluster.
 
 Each role and state is shown by name, and by the number that Windows Server failover clusters use.
 `core.network.network_state` determines the states.

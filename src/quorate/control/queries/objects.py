@@ -1,7 +1,7 @@
 """Show nodes, groups and resources with their states (design §7).
 
 The responses are built from this node's cache of etcd, so they can be stale. Each response therefore contains the
-cache's revision and age (behaviours 06 A-10).
+cache's revision and age.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Show the properties of objects, each with its effective value and that value's source (behaviours 05).
+"""Show the properties of objects, each with its effective value and that value's source.
 
 This module covers the cluster, nodes, groups, group sets, networks and network interfaces.
 `control.queries.resource_properties` covers resources and resource types.

@@ -1,4 +1,4 @@
-"""Show the state of the quorum (`quorum show`), and the effect of losing more voters (behaviours 02 §8).
+"""Show the state of the quorum (`quorum show`), and the effect of losing more voters.
 
 `control.cluster.quorum` changes the quorum model.
 """
@@ -48,7 +48,7 @@ WSFC_QUORUM_MODEL_NUMBERS: Final = {
     "light_witness": 2,
     "fenced_pair": 1,
 }
-"""The number that Windows Server failover clusters use for each quorum model (QU-31)."""
+"""The number that Windows Server failover clusters use for each quorum model."""
 
 STALE_DATA_PROBLEM_CODES: Final = STORE_OUTAGE_PROBLEM_CODES | STRANDED_PAIR_PROBLEM_CODES | {"light_witness_waits"}
 

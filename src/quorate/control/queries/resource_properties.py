@@ -1,4 +1,4 @@
-"""Show the properties of resources and resource types, with their effective values (behaviours 05 §4 and §5)."""
+"""Show the properties of resources and resource types, with their effective values."""
 
 from __future__ import annotations
 

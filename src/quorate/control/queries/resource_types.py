@@ -1,4 +1,4 @@
-"""Show which resource types are installed on this node, and what properties they have (behaviours 04 §13)."""
+"""Show which resource types are installed on this node, and what properties they have."""
 
 from __future__ import annotations
 

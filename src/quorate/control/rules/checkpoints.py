@@ -1,4 +1,4 @@
-"""The rules of checkpoints: which paths they can have, and what their removal deletes (behaviours 02 §9.2)."""
+"""The rules of checkpoints: which paths they can have, and what their removal deletes."""
 
 from __future__ import annotations
 

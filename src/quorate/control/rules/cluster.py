@@ -1,4 +1,4 @@
-"""The rules of the cluster's own properties (behaviours 02 §2)."""
+"""The rules of the cluster's own properties."""
 
 from __future__ import annotations
 

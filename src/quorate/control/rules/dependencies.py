@@ -1,4 +1,4 @@
-"""Parse dependency expressions into resource ids, and validate them (behaviours 03 §3).
+"""Parse dependency expressions into resource ids, and validate them.
 
 A resource can depend only on resources of its own group. Dependencies and start order must not form a cycle.
 `model.resources.dependency` defines the syntax.
@@ -72,7 +72,7 @@ def resolve_starts_after(
 
 
 def resource_cycle_problems(plan: Plan, spec: ResourceSpec) -> Iterator[Problem]:
-    """Refuse a cycle of dependencies and start order through this resource (behaviours 03 D-4). It is reported once."""
+    """Refuse a cycle of dependencies and start order through this resource. It is reported once."""
     members = plan.wanted.resources_of[spec.group]
 
     def find() -> list[str]:

@@ -1,4 +1,4 @@
-"""The rules of groups and group sets (behaviours 03 §4, §13).
+"""The rules of groups and group sets.
 
 A group can belong to only one group set. Groups and group sets must not wait for each other in a cycle.
 """

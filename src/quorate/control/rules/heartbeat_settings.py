@@ -1,4 +1,4 @@
-"""Validate the heartbeat settings of a cluster (behaviours 02 §4.1, design §4).
+"""Validate the heartbeat settings of a cluster (design §4).
 
 The settings are the heartbeat interval and the allowed number of missed heartbeats. A change is refused if the lease
 would be too short for the new settings.
@@ -21,7 +21,7 @@ from quorate.model.problems import Problem, error, warning
 MIN_MISSED_HEARTBEATS: Final = 3
 """The lowest allowed number of missed heartbeats before a node is considered unreachable.
 
-Two heartbeats can be lost by chance. Windows Server failover clusters have the same limit (behaviours 02 §4.1)."""
+Two heartbeats can be lost by chance. Windows Server failover clusters have the same limit."""
 MIN_HEARTBEAT_INTERVAL_MS: Final = 20
 
 

@@ -1,4 +1,4 @@
-"""The rules of networks (behaviours 01 §5).
+"""The rules of networks.
 
 A change is refused if the nodes would lose their last working heartbeat network, or if a network with a virtual IP
 would be closed to clients.

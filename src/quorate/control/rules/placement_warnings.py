@@ -1,4 +1,4 @@
-"""Warn about placement settings that are allowed but probably not intended (behaviours 05 §11)."""
+"""Warn about placement settings that are allowed but probably not intended."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules of the quorum model, and of the witness or shared storage that it uses (behaviours 02 §8)."""
+"""The rules of the quorum model, and of the witness or shared storage that it uses."""
 
 from __future__ import annotations
 

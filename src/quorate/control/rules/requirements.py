@@ -1,7 +1,7 @@
-"""Check the preconditions for creating, starting or stopping a resource (behaviours 03 §3, §4, §6.1).
+"""Check the preconditions for creating, starting or stopping a resource.
 
 A resource needs valid properties, and the dependencies that its type requires. Some types allow only one resource. A
-type can also lock a running resource, which blocks stops and moves (behaviours 03 §14.1).
+type can also lock a running resource, which blocks stops and moves.
 """
 
 from __future__ import annotations

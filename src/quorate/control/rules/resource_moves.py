@@ -1,4 +1,4 @@
-"""The rules for a resource that leaves its group, because it is deleted or moved (behaviours 03 §4)."""
+"""The rules for a resource that leaves its group, because it is deleted or moved."""
 
 from __future__ import annotations
 

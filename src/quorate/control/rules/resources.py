@@ -1,4 +1,4 @@
-"""The rules of resources (behaviours 03 §3 and §4, behaviours 05 §4)."""
+"""The rules of resources."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calculate the heartbeat interval and the failure detection timeout for each pair of nodes (behaviours 02 §4.1).
+"""Calculate the heartbeat interval and the failure detection timeout for each pair of nodes.
 
 Nodes at different sites are *cross_site*. Nodes at one site are *same_subnet* if they share a network, and
 *cross_subnet* otherwise. Both nodes of a pair calculate the same values. The lease duration is not affected.

@@ -1,4 +1,4 @@
-"""Record the time of a cold start, and which nodes are expected to come back (behaviours 03 §12).
+"""Record the time of a cold start, and which nodes are expected to come back.
 
 Groups use this record to wait for their usual nodes, instead of all starting on the first node that boots.
 

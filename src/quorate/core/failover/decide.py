@@ -1,4 +1,4 @@
-"""Decide where one group runs next, or what it must wait for (behaviours 03 §8 to §12).
+"""Decide where one group runs next, or what it must wait for.
 
 The coordinator writes each decision to etcd as a numbered record, called an assignment. A running group moves in two
 steps, so that it is never active on two nodes. First, a *stop* assignment tells the old owner to stop the group. Once
@@ -288,7 +288,7 @@ def _fail_over(
     group: GroupSpec,
     excluded: frozenset[int],
 ) -> DecisionResult:
-    """Fail over a group whose resource has failed and has no restarts left (behaviours 03 §8.4).
+    """Fail over a group whose resource has failed and has no restarts left.
 
     Within its failover limit, the group moves immediately. Beyond it, each move waits for a backoff, so that a group
     that fails everywhere does not flap between nodes.

@@ -1,4 +1,4 @@
-"""Decide when a group fails back to a preferred owner, or returns after a drain (behaviours 03 §9).
+"""Decide when a group fails back to a preferred owner, or returns after a drain.
 
 A failback interrupts a healthy group. So failback is opt-in, can be limited to a time window, and can wait until the
 target node has been up for some time.

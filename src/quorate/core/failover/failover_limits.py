@@ -1,4 +1,4 @@
-"""Enforce a group's failover limit, which keeps the group from flapping between nodes (behaviours 03 §8.4).
+"""Enforce a group's failover limit, which keeps the group from flapping between nodes.
 
 When a user starts a group, its counts are reset: failures and failovers from before that start are ignored.
 """

@@ -1,4 +1,4 @@
-"""Fail over a group whose owner was lost, or has left and rejoined the cluster (behaviours 03 §8.5 and §12).
+"""Fail over a group whose owner was lost, or has left and rejoined the cluster.
 
 This module is called only after the lost owner is fenced as the group requires. So the group can go directly to a new
 owner, without being stopped first.

@@ -1,4 +1,4 @@
-"""Decide on moves of groups: requested moves, rollbacks, and moves off unsuitable nodes (behaviours 03 §10).
+"""Decide on moves of groups: requested moves, rollbacks, and moves off unsuitable nodes.
 
 A requested move is started, refused with a reason, queued or canceled. It does not count toward the failover limit, and
 changes no settings of the group.

@@ -1,4 +1,4 @@
-"""Put groups on hold, release them, and preempt groups of lower priority (behaviours 03 §8.2, §11).
+"""Put groups on hold, release them, and preempt groups of lower priority.
 
 A group is on hold if it should be online, but the cluster keeps it stopped. A group that no node can take is released
 as soon as one can. A group whose settings forbid an automatic start is released when a user starts it.

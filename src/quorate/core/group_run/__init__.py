@@ -1,7 +1,7 @@
 """Run one group on its owner: start and stop its resources in dependency order, and handle their failures.
 
-The rules are in behaviours 03 §1, §3, §6 and §7. The entry point is `run.GroupController`. It returns commands for the
-resource hosts, which are the processes that run the resource agents.
+The entry point is `run.GroupController`. It returns commands for the resource hosts, which are the processes that run
+the resource agents.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Decide which resources may start or stop now, and which failures affect the group.
 
-Dependencies have the form `(a or b) and c`. Each clause needs one resource that is online and may stay online
-(behaviours 03 §3.2). `ResourceOrder` caches its results, so create a new instance for each reconciliation pass.
+Dependencies have the form `(a or b) and c`. Each clause needs one resource that is online and may stay online.
+`ResourceOrder` caches its results, so create a new instance for each reconciliation pass.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class ResourceOrder:
     # ---------------------------------------------------------------- what matters
 
     def affects_group(self, resource: str) -> bool:
-        """Return True if a failure of this resource counts as a failure of the group (behaviours 03 §3.2).
+        """Return True if a failure of this resource counts as a failure of the group.
 
         The failure counts if the resource is critical, or if a critical resource depends on it. The exception is a
         resource in an OR dependency whose alternative is online or may still come online.

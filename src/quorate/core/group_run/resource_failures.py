@@ -1,4 +1,4 @@
-"""Decide when a running resource has failed, and when its group should fail over (behaviours 03 §7)."""
+"""Decide when a running resource has failed, and when its group should fail over."""
 
 from __future__ import annotations
 

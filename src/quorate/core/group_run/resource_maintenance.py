@@ -1,4 +1,4 @@
-"""Find the resources in maintenance, whose failed health checks are ignored (behaviours 03 §14.2).
+"""Find the resources in maintenance, whose failed health checks are ignored.
 
 A resource's maintenance ends early if its group moves or fails over, or if the owner node restarts. For the maintenance
 of groups, nodes and the cluster, see `core.failover.maintenance`.

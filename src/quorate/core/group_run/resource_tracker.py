@@ -193,7 +193,7 @@ class ResourceTracker(MutableState):
         self.starting_since = self.stopping_since = None
 
     def clear_counts(self) -> None:
-        """Clear the fail and restart counts, after a change of owner or a start request (behaviours 03 §7.3)."""
+        """Clear the fail and restart counts, after a change of owner or a start request."""
         self.reset_to_offline()
         self.counts, self.failures = RestartCounts(), 0
 

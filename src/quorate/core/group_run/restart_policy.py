@@ -1,4 +1,4 @@
-"""Decide when a failed resource is started again on the same node (behaviours 03 §7.3 and §7.4).
+"""Decide when a failed resource is started again on the same node.
 
 A failed resource is first restarted quickly, up to its restart threshold. These restarts are suspended while the node
 is paused. They are skipped if the resource reports that it cannot start.

@@ -1,4 +1,4 @@
-"""Reconcile the actual state of a group's resources with their desired state (behaviours 03 §6 and §7).
+"""Reconcile the actual state of a group's resources with their desired state.
 
 This code runs on the group's owner, and returns commands for the processes that run the resources (resource hosts). It
 is level-triggered: each step acts on the current state. Each resource has at most one command in progress.
@@ -158,7 +158,7 @@ class GroupController:
         """Reconcile the group once. Return the commands for the resource hosts, its status, and the next deadline.
 
         - `may_start`: the lease is valid, so resources may start
-        - `paused`: no resource may be brought online on this node (behaviours 02 §7.1)
+        - `paused`: no resource may be brought online on this node
         - `in_maintenance`: the group is in maintenance, so no resource is started or terminated automatically
         - `maintained`: resources in maintenance, whose failed health checks have no effect
         - `unknown`: resources whose host has not reported their state yet, so they get no commands
@@ -337,7 +337,7 @@ class GroupController:
             if not run.known or run.requested_state or run.state not in FAILED_STATES:
                 continue
             if not wanted[resource]:
-                run.reset_to_offline()  # the host has already terminated the failed resource (ST-04)
+                run.reset_to_offline()  # the host has already terminated the failed resource
                 continue
             assert run.state in ("failed", "cannot_here", "cannot_anywhere")
             run.counts = restart_policy.apply_restart_policy(

@@ -1,4 +1,4 @@
-"""Decide whether a group must wait before it starts (behaviours 03 §11 to §13).
+"""Decide whether a group must wait before it starts.
 
 A group always waits until all nodes ensure that only the cluster can start its systemd units (decision 0162). It then
 waits for its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can

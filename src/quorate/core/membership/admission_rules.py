@@ -1,4 +1,4 @@
-"""Decide which nodes may not join now, because of eviction, version or quarantine (behaviours 02).
+"""Decide which nodes may not join now, because of eviction, version or quarantine.
 
 `core.authority` enforces the decision. A node that may not join can still be running resources.
 """

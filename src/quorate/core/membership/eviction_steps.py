@@ -1,4 +1,4 @@
-"""Decide the next step of a node's eviction, or what blocks it (behaviours 02 §5.3, decision 0040).
+"""Decide the next step of a node's eviction, or what blocks it (decision 0040).
 
 The node first leaves the cluster, because its records must not be deleted while it may hold a lease. Then
 `core.quorum.votes` removes its vote and its etcd member. Finally its records are deleted. Each step is derived from the

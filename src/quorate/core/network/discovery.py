@@ -1,4 +1,4 @@
-"""Discover the networks that connect the nodes, from the adapters that they report (behaviours 01 §5.5).
+"""Discover the networks that connect the nodes, from the adapters that they report.
 
 Discovery only adds and updates records. It never deletes a network or an address, because a node that is down will
 probably return with its last known address.

@@ -1,4 +1,4 @@
-"""Derive the states of networks and their interfaces (behaviours 01 §5.3 and §5.4).
+"""Derive the states of networks and their interfaces.
 
 Two interfaces reach each other if both adapters have a link, and each node reports receiving the other's heartbeats on
 this network. If the network carries no heartbeats, or the nodes have not reported yet, only the links are considered.

@@ -1,4 +1,4 @@
-"""Measure the latency and loss of each path, meaning one network to one peer (behaviours 02 §4.1).
+"""Measure the latency and loss of each path, meaning one network to one peer.
 
 A path is lost when no heartbeat has arrived on it for the failure detection timeout. It works again as soon as the next
 heartbeat arrives. A new path counts as working until its first timeout.

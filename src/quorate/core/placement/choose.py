@@ -1,4 +1,4 @@
-"""Choose the node that should own a group, and explain each node's rank (behaviours 03 §8.2 and §9).
+"""Choose the node that should own a group, and explain each node's rank.
 
 `filters` removes the nodes that cannot own the group, and `ranking` sorts the rest. The choice is deterministic.
 """

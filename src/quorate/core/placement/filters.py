@@ -1,4 +1,4 @@
-"""Filter out the nodes that cannot own a group because of a hard constraint (behaviours 03 §8.2).
+"""Filter out the nodes that cannot own a group because of a hard constraint.
 
 A node must meet these constraints, in this order. The first violation is shown to the user.
 

@@ -1,4 +1,4 @@
-"""Choose the groups to stop, so that a group of higher priority has enough capacity (behaviours 03 §11).
+"""Choose the groups to stop, so that a group of higher priority has enough capacity.
 
 Nodes are ranked as if capacity were unlimited. On the chosen node, groups of lower priority are stopped, the lowest
 first, until the new group fits. The capacity of groups that are already being stopped or moved counts as free.

@@ -34,7 +34,7 @@ class RankingRule(LocalValue):
 def ordered_preferred_owners(group: GroupSpec, mode: PlacementMode, owner: int) -> tuple[int, ...]:
     """Return the preferred owners, best first.
 
-    In a failover, the list is rotated to begin after the current owner (behaviours 03 §8.2).
+    In a failover, the list is rotated to begin after the current owner.
     """
     preferred = group.preferred_owners
     if mode == "failover" and owner in preferred:

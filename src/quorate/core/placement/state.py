@@ -132,7 +132,7 @@ class PlacementState:
 
     @cached_property
     def failback_targets(self) -> set[int]:
-        """Nodes to which a group is failing back. Only one failback at a time goes to a node (behaviours 03 §9)."""
+        """Nodes to which a group is failing back. Only one failback at a time goes to a node."""
         known = self.view.assignments.values()
         return {e.record.to for e in known if e.record.is_moving and e.record.cause == "failback"}
 

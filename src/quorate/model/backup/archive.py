@@ -1,4 +1,4 @@
-"""The values that make up a backup of the cluster database (behaviours 02 §9.1).
+"""The values that make up a backup of the cluster database.
 
 `wire.backup_archive` serializes them, and `control.backup.restore` restores the cluster from them.
 """

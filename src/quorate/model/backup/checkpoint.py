@@ -1,6 +1,6 @@
 """Data types for checkpoints: files of a resource that the cluster saves in etcd for failover.
 
-`node.tasks.resources.checkpoints` saves the files, and restores them on the next owner (behaviours 02 §9.2).
+`node.tasks.resources.checkpoints` saves the files, and restores them on the next owner.
 """
 
 from __future__ import annotations

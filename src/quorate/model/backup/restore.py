@@ -1,4 +1,4 @@
-"""The request to restore a backup, and its result (behaviours 02 §9.1)."""
+"""The request to restore a backup, and its result."""
 
 from __future__ import annotations
 

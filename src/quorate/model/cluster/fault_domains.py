@@ -1,4 +1,4 @@
-"""Fault domains: sites, racks and chassis, whose nodes can fail together (behaviours 01 §9).
+"""Fault domains: sites, racks and chassis, whose nodes can fail together.
 
 Each node's spec names the node's fault domains. The records in this module only add descriptions, and list fault
 domains that have no nodes.

@@ -30,7 +30,7 @@ class CoordinatorRecord(Value, frozen=True, kw_only=True):
 class ClusterFormationRecord(Value, frozen=True, kw_only=True):
     """When the cluster was last formed, and which nodes were expected to join it.
 
-    The record affects how groups are started after a cold start of the cluster (behaviours 03 §12).
+    The record affects how groups are started after a cold start of the cluster.
     """
 
     epoch: int
@@ -120,7 +120,7 @@ class MemberRecord(Value, frozen=True, kw_only=True):
 
 
 class NodeFailureHistory(Value, frozen=True, kw_only=True):
-    """A node's recent failures, counted to enforce the limits on repeated failures (behaviours 02 §6)."""
+    """A node's recent failures, counted to enforce the limits on repeated failures."""
 
     last_counted: str = ""
     """The last incarnation whose end was counted."""
@@ -152,5 +152,4 @@ class JoinRequest(Value, frozen=True, kw_only=True):
     ending_ms: int = 0
     """With `lease_ms`, the incarnation's initial timings. The coordinator copies them into the member record."""
     software: SoftwareInfo = SoftwareInfo()
-    """The software that the node runs now. The coordinator admits only nodes with compatible software (behaviours 02
-    §2.1)."""
+    """The software that the node runs now. The coordinator admits only nodes with compatible software."""

@@ -1,6 +1,6 @@
 """The configuration (spec) and desired state (intent) of nodes and of the cluster.
 
-`model.common_properties` describes the settable fields (design §5, behaviours 05 §1 and §2).
+`model.common_properties` describes the settable fields (design §5).
 """
 
 from __future__ import annotations
@@ -97,7 +97,7 @@ class EvictedNode(Value, frozen=True, kw_only=True):
     at: Timestamp
     """When the node was removed."""
     at_s: UnixTime
-    """The Unix time of the eviction. Used for the join delay after an eviction (behaviours 02 §5.1), never for
+    """The Unix time of the eviction. Used for the join delay after an eviction, never for
     leases."""
     author: str = ""
     """Who requested the eviction."""
@@ -220,8 +220,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     next_node: int = 2
     """The number of the next new node. Node numbers are never used again."""
     functional_level: int = 2
-    """The newest release whose records may be written to the store. It can be raised, but never lowered (behaviours
-    02 §2.1)."""
+    """The newest release whose records may be written to the store. It can be raised, but never lowered."""
     destroyed: DestroyClusterRequest | None = None
     """The request to destroy the cluster. After this request, every node stops and archives its data."""
     add_evict_delay_s: int = 60

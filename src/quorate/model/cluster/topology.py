@@ -1,4 +1,4 @@
-"""Records of networks and network interfaces (behaviours 01 §5, behaviours 05 §6 and §7).
+"""Records of networks and network interfaces.
 
 A network is a subnet that nodes share; a dual-stack network has two subnets. A network interface is one node's
 connection to one network. `core.network.network_state` derives the state of interfaces from the nodes' reports.
@@ -15,13 +15,13 @@ NetworkState = Literal["unknown", "unavailable", "down", "partitioned", "up"]
 InterfaceState = Literal["unknown", "unavailable", "failed", "unreachable", "up"]
 
 NETWORK_ROLES: Final[tuple[NetworkRole, ...]] = ("none", "cluster", "client", "both")
-"""Network roles, indexed by their numeric values in Windows Server Failover Clustering (behaviours 01 §5.1)."""
+"""Network roles, indexed by their numeric values in Windows Server Failover Clustering."""
 
 NETWORK_STATES: Final[tuple[NetworkState, ...]] = ("unavailable", "down", "partitioned", "up")
-"""Network states, indexed by their numeric values in Windows failover clusters; unknown is -1 (behaviours 01 §5.3)."""
+"""Network states, indexed by their numeric values in Windows failover clusters; unknown is -1."""
 
 INTERFACE_STATES: Final[tuple[InterfaceState, ...]] = ("unavailable", "failed", "unreachable", "up")
-"""Interface states, indexed by their numbers in Windows failover clusters; unknown is -1 (behaviours 01 §5.4)."""
+"""Interface states, indexed by their numbers in Windows failover clusters; unknown is -1."""
 
 DEFAULT_NETWORK_METRIC: Final = 100
 MAX_NETWORK_METRIC: Final = 0x0FFFFFFF
@@ -42,7 +42,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
 
     @property
     def carries_heartbeats(self) -> bool:
-        """True if the network's role allows cluster traffic, and thus heartbeats (behaviours 01 §5.1)."""
+        """True if the network's role allows cluster traffic, and thus heartbeats."""
         return self.role in {"cluster", "both"}
 
     @property

@@ -1,4 +1,4 @@
-"""The built-in properties of clusters, nodes, groups, resources and networks, with their limits (behaviours 05)."""
+"""The built-in properties of clusters, nodes, groups, resources and networks, with their limits."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The built-in properties of the cluster (behaviours 05 §1). `ClusterSpec` has their types and defaults."""
+"""The built-in properties of the cluster. `ClusterSpec` has their types and defaults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The built-in properties of groups and group sets (behaviours 05 §3 and §8).
+"""The built-in properties of groups and group sets.
 
 `GroupSpec` and `GroupSetSpec` define the types and defaults of these properties.
 """

@@ -1,4 +1,4 @@
-"""The built-in properties of networks and network interfaces (behaviours 05 §6, §7), based on `NetworkSpec`."""
+"""The built-in properties of networks and network interfaces, based on `NetworkSpec`."""
 
 from __future__ import annotations
 

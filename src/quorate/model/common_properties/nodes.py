@@ -1,4 +1,4 @@
-"""The built-in properties of nodes (behaviours 05 §2). `NodeSpec` has their types and defaults."""
+"""The built-in properties of nodes. `NodeSpec` has their types and defaults."""
 
 from __future__ import annotations
 

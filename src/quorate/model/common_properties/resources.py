@@ -1,4 +1,4 @@
-"""The built-in properties of resources and resource types (behaviours 05 §4 and §5).
+"""The built-in properties of resources and resource types.
 
 `ResourceSpec` defines the data types and defaults of the resource properties. The properties of a resource type come
 from its manifest, and administrators can override its timeouts (`model.common_properties.type_defaults`).

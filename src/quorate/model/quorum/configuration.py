@@ -1,4 +1,4 @@
-"""The quorum configuration, and the nodes' reports about quorum storage (design §3, behaviours 02 §8).
+"""The quorum configuration, and the nodes' reports about quorum storage (design §3).
 
 Quorum storage is a shared disk, directory or object store that breaks ties. `core.quorum.votes` decides how votes
 change, and `core.quorum.storage_claims` decides which node controls the storage.
@@ -93,7 +93,7 @@ class QuorumStorageStatus(Value, frozen=True, kw_only=True):
 
 
 class ForcedQuorum(Value, frozen=True, kw_only=True):
-    """The record that an administrator forced quorum, using the etcd data of one node (behaviours 02 §8.9)."""
+    """The record that an administrator forced quorum, using the etcd data of one node."""
 
     at: str
     author: str

@@ -1,4 +1,4 @@
-"""Parse and format dependency expressions, such as `(a or b) and c` (behaviours 03 §3.2).
+"""Parse and format dependency expressions, such as `(a or b) and c`.
 
 An expression lists the resources that must be online before a dependent resource starts. Clauses are joined by `and` or
 a comma. Each clause is one resource, or alternatives joined by `or`. Keywords are case-insensitive. A name that is a

@@ -21,7 +21,7 @@ class Maintenance(Value, frozen=True, kw_only=True):
 
 
 class ResourceMaintenance(Maintenance, frozen=True, kw_only=True):
-    """Maintenance mode for one resource: its failed health checks are ignored (behaviours 03 §14.2, decision 0110)."""
+    """Maintenance mode for one resource: its failed health checks are ignored (decision 0110)."""
 
     number: int
     """The number of the assignment for which the maintenance is valid. A move or a restart of the owner creates a new

@@ -1,4 +1,4 @@
-"""The manifest of a resource type: its static metadata, like that of an OCF agent (behaviours 04 §9 and §13).
+"""The manifest of a resource type: its static metadata, like that of an OCF agent.
 
 This module also validates a resource's properties against the manifest, and fills in defaults. A property can be given
 by its Quorate name (`command_line`) or its Windows Server Failover Clustering name (`CommandLine`), ignoring case.
@@ -27,7 +27,7 @@ from quorate.model.resources.properties import (
 )
 
 UINT32_MAX: Final = 0xFFFFFFFF
-"""The value for an infinite timeout: all 32 bits set (behaviours 04 §1.1)."""
+"""The value for an infinite timeout: all 32 bits set."""
 
 MAX_NODES: Final = 64
 """The maximum cluster size. A request with values for more nodes is rejected without checking each value."""
@@ -45,7 +45,7 @@ HANDLE_KINDS: Final = KERNEL_ENFORCED_HANDLE_KINDS | DISK_HANDLE_KINDS | {"unkno
 
 
 class ResourceClass(enum.IntEnum):
-    """The category of a resource type, numbered as in Windows Server Failover Clustering (behaviours 04 §13)."""
+    """The category of a resource type, numbered as in Windows Server Failover Clustering."""
 
     UNKNOWN = 0
     STORAGE = 1
@@ -53,7 +53,7 @@ class ResourceClass(enum.IntEnum):
 
 
 class TypeCharacteristic(enum.Flag):
-    """Capability flags of a resource type, numbered as in Windows Server Failover Clustering (behaviours 04 §13)."""
+    """Capability flags of a resource type, numbered as in Windows Server Failover Clustering."""
 
     NONE = 0
     QUORUM = 0x1
@@ -104,14 +104,14 @@ class Manifest(Value, frozen=True, kw_only=True):
     expires, as if the type had started it."""
     watches_itself: bool = False
     """True if the type itself reports a possible failure immediately (`Context.suspect_failure`, `report_failure`),
-    like an event handle in WSFC. Its resources get no looks-alive checks (behaviours 04 §7)."""
+    like an event handle in WSFC. Its resources get no looks-alive checks."""
     restarts_after_embedded_failure: bool = True
     """False if a failure inside a resource must never stop it. Then `embedded_failure_action` cannot be *recover*."""
     tries_values: bool = False
     """True if every node must accept new properties before they are stored. `check_node` then returns a check with the
     code `values_work`."""
     can_be_maintained: bool = True
-    """True if failed health checks may be ignored during maintenance (behaviours 03 §14.2)."""
+    """True if failed health checks may be ignored during maintenance."""
     can_be_suspended: bool = False
     """True if a resource's programs, and the code of its type, may be frozen and resumed. A node without a lease
     then freezes them instead of killing them. Frozen programs keep their locks on other machines."""

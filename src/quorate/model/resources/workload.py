@@ -45,7 +45,7 @@ MAX_STANDBYS: Final = 63
 
 
 class ResourceSpec(Value, frozen=True, kw_only=True):
-    """The configuration of a resource: its type, properties, dependencies and restart policy (behaviours 05 §4)."""
+    """The configuration of a resource: its type, properties, dependencies and restart policy."""
 
     id: str
     name: str
@@ -98,7 +98,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """The files that are replicated with the resource between nodes."""
     delete_requires_all_nodes: bool = False
     """True if the type requires that every node learns of the deletion. Therefore the resource can be deleted only if
-    no node is down (behaviours 04 §13)."""
+    no node is down."""
     acceptable_loss: AcceptableLoss = "none"
     standbys: int = MAX_STANDBYS
     synchronous_standbys: int = 1
@@ -153,7 +153,7 @@ INSTANCES_ON_ALL_NODES: Final = 64
 
 
 class GroupSpec(Value, frozen=True, kw_only=True):
-    """The configuration of a resource group (behaviours 05 §3). `common_properties.groups` describes its fields."""
+    """The configuration of a resource group. `common_properties.groups` describes its fields."""
 
     id: str
     name: str
@@ -240,7 +240,7 @@ class GroupMoveRequest(Value, frozen=True, kw_only=True):
 
 
 class GroupSetSpec(Value, frozen=True, kw_only=True):
-    """The configuration of a group set: groups that act as one start dependency (behaviours 03 §13, 05 §8)."""
+    """The configuration of a group set: groups that act as one start dependency."""
 
     id: str
     name: str
@@ -258,7 +258,7 @@ class GroupSetSpec(Value, frozen=True, kw_only=True):
 
 
 class GroupIntent(Value, frozen=True, kw_only=True):
-    """The desired state of a group and its resources, with pending requests such as a move (behaviours 03 §5)."""
+    """The desired state of a group and its resources, with pending requests such as a move."""
 
     persistent_state: bool = False
     own_states: dict[str, bool] = {}
@@ -268,7 +268,7 @@ class GroupIntent(Value, frozen=True, kw_only=True):
     move: GroupMoveRequest | None = None
     clear_failures: int = 0
     """This number rises when an administrator brings the group online or moves it. Earlier failures are then not
-    counted any more (behaviours 03 §7.3)."""
+    counted any more."""
     fail: dict[str, FailResourceRequest] = {}
     """The newest request to treat a resource as failed, by resource."""
     maintenance: Maintenance | None = None
@@ -314,8 +314,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     cause: str = ""
     reasons: tuple[Reason, ...] = ()
     failovers: tuple[float, ...] = ()
-    """The failovers that count against the threshold, as the coordinator's wall times in seconds (behaviours 03
-    §8.4)."""
+    """The failovers that count against the threshold, as the coordinator's wall times in seconds."""
     failed_starts: tuple[float, ...] = ()
     """The failovers that only searched for a node that can start the group. They count until the group works."""
     clear_failures: int = 0
@@ -327,7 +326,7 @@ class Assignment(Value, frozen=True, kw_only=True):
     """The node to which the group returns if it does not come online on `owner`, as the move requested."""
     no_failback_to: tuple[Reason, ...] = ()
     """The nodes to which the group does not fail back, each with its incarnation. The group was moved away by hand, or
-    failed there (behaviours 03 §9)."""
+    failed there."""
     operation: str = ""
     """ID of the change or failure that caused this assignment. It correlates the group's log lines across nodes, and
     no decision uses it."""
@@ -365,7 +364,7 @@ class ProcessObservation(Value, frozen=True, kw_only=True):
 class ResourceFlags(Value, frozen=True, kw_only=True):
     """Additional status of a resource beyond its state, such as a lock or a partial failure.
 
-    The flags are cleared when the resource has completely stopped (behaviours 03 §14).
+    The flags are cleared when the resource has completely stopped.
     """
 
     embedded: str = ""
@@ -515,7 +514,7 @@ def display_state(state: ResourceState) -> DisplayResourceState:
 
 
 def group_state(states: list[ResourceState]) -> GroupState:
-    """Return the state of a group, calculated from the states of its resources (behaviours 03 §2)."""
+    """Return the state of a group, calculated from the states of its resources."""
     if any(state in {"failed", "cannot_anywhere", "unable_to_stop"} for state in states):
         return "failed"
     if "starting" in states:

@@ -1,4 +1,4 @@
-"""Adapt this node's heartbeat intervals to the current configuration (behaviours 02 §4.1).
+"""Adapt this node's heartbeat intervals to the current configuration.
 
 `core.authority.heartbeat_intervals` computes the intervals. This module passes them to the sentinel, the node's
 supervisor process, which sends the heartbeats.

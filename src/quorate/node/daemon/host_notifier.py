@@ -1,7 +1,7 @@
 """Notify resource hosts (the processes that run resources) of changed and deleted resources.
 
 After a change, each host gets the current specs of the affected resources, and compares them with its own copies. See
-behaviours 04 §8.2 and decision 0112.
+decision 0112.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Shut this node down when it is evicted from the cluster (behaviours 02 §5.3).
+"""Shut this node down when it is evicted from the cluster.
 
 The node stops cleanly, but keeps its etcd member running until that member is removed. With two voters, the removal
 needs both votes. The node then exits and archives its state directory. A node that was down during its eviction

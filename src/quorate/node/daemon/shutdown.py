@@ -1,4 +1,4 @@
-"""Stop a node cleanly: move groups away, take the rest offline, then leave the cluster (behaviours 02 §7.4).
+"""Stop a node cleanly: move groups away, take the rest offline, then leave the cluster.
 
 The node marks itself as stopping in etcd, and the cluster then moves its groups. An interrupted stop can resume.
 """

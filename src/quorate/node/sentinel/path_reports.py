@@ -1,7 +1,7 @@
 """Tell the daemon which network paths to other nodes work.
 
 A report is sent every second, and immediately when a path fails or recovers. Each such change is also logged
-(behaviours 02 §4.1, rule 3).
+(rule 3).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Force quorum: make one node's data the cluster's data after all other voters are lost (behaviours 02 §8.9).
+"""Force quorum: make one node's data the cluster's data after all other voters are lost.
 
 The node must be stopped. This module starts the local etcd member, and empty *temporary members* that impersonate the
 lost ones. The temporary members elect the local member, which keeps its whole Raft log. Then every lost voter is

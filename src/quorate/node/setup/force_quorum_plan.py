@@ -1,4 +1,4 @@
-"""Check whether quorum can be forced on this node, and plan the steps (behaviours 02 §8.9). Nothing is changed.
+"""Check whether quorum can be forced on this node, and plan the steps. Nothing is changed.
 
 The calling process holds the node's lock file from the first check until it exits. Otherwise systemd could start the
 node while the administrator reads the prompt, or while quorum is being forced.

@@ -1,4 +1,4 @@
-"""Determine this machine's state without contacting a cluster (behaviours 02 §1.4, §5.4).
+"""Determine this machine's state without contacting a cluster.
 
 This module also removes a machine from its cluster by force, by archiving the state directory.
 """

@@ -1,4 +1,4 @@
-"""Report the progress while a cluster is created (behaviours 02 §3.1)."""
+"""Report the progress while a cluster is created."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The types of a resource's lifecycle state machine: states (phases), input events and output effects.
 
-The transitions are in `resource_host.lifecycle.state_machine` (behaviours 04 §5).
+The transitions are in `resource_host.lifecycle.state_machine`.
 """
 
 from __future__ import annotations
@@ -61,10 +61,9 @@ class StateMachineState(LocalValue):
     next_is_alive_s: float = 0.0
     outcome: LifecycleState = LifecycleState(ReportedState.OFFLINE)
     locked: str = ""
-    """Why the resource type has locked the resource, or "". The lock ends when it goes offline (behaviours 03
-    §14.1)."""
+    """Why the resource type has locked the resource, or "". The lock ends when it goes offline."""
     maintained: bool = False
-    """True if the resource is in maintenance: failed health checks are shown, but have no effect (behaviours 03 §14.2).
+    """True if the resource is in maintenance: failed health checks are shown, but have no effect.
 
     Maintenance ends when the resource is offline.
     """

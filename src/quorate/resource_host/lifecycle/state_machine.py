@@ -1,4 +1,4 @@
-"""The lifecycle state machine of one resource (behaviours 03 §1.2, behaviours 04 sections 5 and 7).
+"""The lifecycle state machine of one resource.
 
 `step` is a pure function that returns the new state and the effects, which `resource_host.lifecycle.instance` executes.
 Online and offline requests are not queued: the latest one wins. In the table, `online`, `offline` and `terminate` are
@@ -168,7 +168,7 @@ def _go_offline(resource: StateMachineState, reason: OfflineReason, now_s: float
         case Phase.STARTING:
             return _terminate(resource, LifecycleState(ReportedState.OFFLINE, "stopped while coming online"), now_s)
         case Phase.OFFLINE:
-            # An offline request to a failed resource succeeds (behaviours 03 §1.2).
+            # An offline request to a failed resource succeeds.
             if resource.reported.state is not ReportedState.OFFLINE:
                 resource = _with_status(resource, LifecycleState(ReportedState.OFFLINE), now_s)
             return resource, (ReportState(),)
@@ -203,8 +203,7 @@ def _call_returned(resource: StateMachineState, problem: LifecycleState | None, 
             )
             return _with_status(resource, LifecycleState(ReportedState.ONLINE), now_s), (ReportState(),)
         case Phase.STARTING:
-            # The resource host must not retry a failed start. The resource's restart policy decides (behaviours 03
-            # section 7).
+            # The resource host must not retry a failed start. The resource's restart policy decides.
             outcome = problem or resource.early_failure or LifecycleState(ReportedState.FAILED)
             return _terminate(replace(resource, wanted_online=False), outcome, now_s)
         case Phase.STOPPING if problem is None:
@@ -305,7 +304,7 @@ def _tick(resource: StateMachineState, now_s: float) -> TransitionResult:
     if due_s is None or now_s < due_s:
         return resource, ()
     if resource.phase is Phase.ONLINE:
-        # If both checks are due, only is-alive runs. A missed check is skipped (behaviours 04 §7).
+        # If both checks are due, only is-alive runs. A missed check is skipped.
         poll = HealthCheckKind.IS_ALIVE if now_s >= resource.next_is_alive_s else HealthCheckKind.LOOKS_ALIVE
         return replace(resource, polling=poll), (RunHealthCheck(poll),)
     silence = f"no progress for {resource.intervals.pending_s:g} s"

@@ -1,4 +1,4 @@
-"""The resource type File System: a mount that moves with its group (behaviours 04 §9.3).
+"""The resource type File System: a mount that moves with its group.
 
 Two writers would corrupt the disk. So when a node's lease expires, the node's supervisor process blocks all writes to
 the disk. A network file system (NFS, SMB, SFTP) is force-unmounted instead.

@@ -1,4 +1,4 @@
-"""The resource type NFS Share: a directory that is exported over NFSv4 (behaviours 04 §9.3).
+"""The resource type NFS Share: a directory that is exported over NFSv4.
 
 The server is nfs-ganesha, which runs in user space. Unlike the kernel's NFS server, it can be killed, so that the disk
 can be unmounted immediately.

@@ -1,4 +1,4 @@
-"""The resource type Samba Share: a directory that is shared over SMB (behaviours 04 §9.3).
+"""The resource type Samba Share: a directory that is shared over SMB.
 
 The SMB user names and passwords are stored in a secret property of the resource, so every node has them. Each SMB user
 also needs a Unix account on the node, to own files on the disk.

@@ -53,7 +53,7 @@ def replayed(world: World) -> None:
         world.nodes[victim].power_on()
 
     for index, victim in enumerate(world.nodes):
-        world.at(5.0 + 3.5 * index, lambda victim=victim: restart(victim))  # type: ignore[misc]
+        world.at(5.0 + 3.5 * index, lambda victim=victim: restart(victim))
     for step in range(4):
         world.at(16.0 + step, world.attacker.replay)
 

@@ -57,13 +57,13 @@ def three_of_five(world: World) -> None:
         stay = [acting, next(n for n in world.nodes if n != acting)]
         others = [n for n in world.nodes if n not in stay]
         for index, n in enumerate(others):
-            world.at(world.now + 0.4 * index, lambda n=n: leave(world, n))  # type: ignore[misc]
+            world.at(world.now + 0.4 * index, lambda n=n: leave(world, n))
         for one in stay:
             for other in others:
                 for network in world.options.networks:
-                    world.at(world.now + 4.0, lambda a=one, b=other, w=network: cut(world, a, b, w))  # type: ignore[misc]
+                    world.at(world.now + 4.0, lambda a=one, b=other, w=network: cut(world, a, b, w))
         for n in others:
-            world.at(world.now + 4.1, lambda n=n: restart(world, n))  # type: ignore[misc]
+            world.at(world.now + 4.1, lambda n=n: restart(world, n))
 
     world.at(6.0, split)
     world.at(16.0, world.media.heal)

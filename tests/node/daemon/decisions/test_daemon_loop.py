@@ -168,7 +168,6 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
     assert decode(write.value, GroupStatus, write.key).intent == 31
 
 
-@pytest.mark.conformance("ST-05")
 def test_group_that_must_move_to_another_node_is_not_started_here_first() -> None:
     loop = owner_of_a_group()
     key, intent = f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True, move=GroupMoveRequest(id="m", to=1))
@@ -180,7 +179,6 @@ def test_group_that_must_move_to_another_node_is_not_started_here_first() -> Non
     assert [output for output in loop.take_outputs() if isinstance(output, HostCommand)], "the move was refused"
 
 
-@pytest.mark.conformance("SP-06")
 def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None:
     wall = [100.0]
     loop = owner_of_a_group(lambda: wall[0])

@@ -225,7 +225,7 @@ class LocalGroupManager:
         return ""
 
     def _may_start(self, run: GroupController, assignment: Assignment, order: StartOrder, now: float) -> bool:
-        """Return True if the group need not wait for other groups before it starts (behaviours 03 §11 to §13).
+        """Return True if the group need not wait for other groups before it starts.
 
         A group whose start has already begun never waits.
         """
@@ -240,7 +240,7 @@ class LocalGroupManager:
             return True
         move = self._view.intent(group).move
         if move is not None and move.is_immediate:
-            # The coordinator decides on the move immediately, and could undo a start here (behaviours 03 §6.2).
+            # The coordinator decides on the move immediately, and could undo a start here.
             return False
         wait = order.wait_of(spec.record, self._starting_here())
         if wait is None:

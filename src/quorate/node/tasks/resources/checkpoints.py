@@ -269,7 +269,7 @@ def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointSt
     return stored.digest == (known.record.digest if known is not None else "")
 
 
-# Encrypt the content of secret checkpoints before it is stored (CK-07). Other checkpoints are stored unencrypted. The
+# Encrypt the content of secret checkpoints before it is stored. Other checkpoints are stored unencrypted. The
 # key is derived from the newest key for secrets, which only the cluster's nodes have. The ciphertext is bound to its
 # resource and checkpoint. After a key replacement, the content has another digest, so the checkpoint is saved again.
 #
