@@ -7,8 +7,8 @@ process, and the kernel kills the resources' programs (design §2(a)).
 The thread always reads the clock first and the lease second. In the other order, a freeze between the two reads could
 make a renewed lease look expired.
 
-The thread also exits the process if a resource type's method or the event loop hangs. Before
-exiting, the thread dumps all stacks to stderr and writes the hung call's name to a file.
+The thread also exits the process if a resource type's method or the event loop hangs. Before exiting, the thread dumps
+all stacks to stderr and writes the hung call's name to a file.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Validate the names of nodes, groups, resources and networks, and build name-related problems (design §5).
 
-Names are compared case-insensitively (I-13).
+Names are compared case-insensitively.
 """
 
 from __future__ import annotations

@@ -54,7 +54,7 @@ def start_resource(
     online = all(resource_status(view, resource).state == "online" for resource in needed.values())
     if online and all(should_be_online(resource, intent) for resource in needed.values()):
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
-    # P-3: the group's desired state becomes online, and the resource no longer has a desired state of its own.
+    # The group's desired state becomes online, and the resource no longer has a desired state of its own.
     # Other resources that should be offline stay offline.
     own = {r.id: False for r in members.values() if r.id not in needed and not should_be_online(r, intent)}
     wanted = replace(

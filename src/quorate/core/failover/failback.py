@@ -2,6 +2,9 @@
 
 A failback interrupts a healthy group. So failback is opt-in, can be limited to a time window, and can wait until the
 target node has been up for some time.
+
+A group fails back only to a node that comes before its owner in `preferred_owners`, and only in its desired state. Each
+node takes one failback at a time.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Enforce a group's failover limit, which keeps the group from flapping between nodes.
 
-When a user starts a group, its counts are reset: failures and failovers from before that start are ignored.
+Only failovers after a resource failure count. Lost nodes, drains, moves, failbacks and preemption do not. The period is
+a sliding window for each group; with a period of 0, a failover counts for ever.
+
+When a user starts or moves a group, its counts are reset: failures and failovers from before that are ignored.
 """
 
 from __future__ import annotations

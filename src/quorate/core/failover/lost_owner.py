@@ -1,7 +1,7 @@
 """Fail over a group whose owner was lost, or has left and rejoined the cluster.
 
 This module is called only after the lost owner is fenced as the group requires. So the group can go directly to a new
-owner, without being stopped first.
+owner, without being stopped first. A stopped group also gets a new owner, but does not start there.
 """
 
 from __future__ import annotations

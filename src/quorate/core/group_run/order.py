@@ -1,6 +1,9 @@
 """Decide which resources may start or stop now, and which failures affect the group.
 
 Dependencies have the form `(a or b) and c`. Each clause needs one resource that is online and may stay online.
+A resource starts after its dependencies, and stops before them. All alternatives of a clause start in parallel, and the
+loss of one stops no dependent while another is online.
+
 `ResourceOrder` caches its results, so create a new instance for each reconciliation pass.
 """
 
@@ -42,7 +45,7 @@ class ResourceOrder:
         self._has_substitute_known: dict[str, bool] = {}
         self._cannot_run_here_known: dict[str, bool] = {}
         self.staying_online = self._find_staying_online()
-        """Online resources that may stay online, because they should be and their dependencies are met (D-2, D-3)."""
+        """Online resources that may stay online, because they should be and their dependencies are met."""
 
     def _find_staying_online(self) -> frozenset[str]:
         members = self._members

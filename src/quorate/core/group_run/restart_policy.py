@@ -3,6 +3,11 @@
 A failed resource is first restarted quickly, up to its restart threshold. These restarts are suspended while the node
 is paused. They are skipped if the resource reports that it cannot start.
 
+A threshold of n allows n restarts in any restart period, so failure n + 1 exceeds it. With a period of 0, a restart
+counts for ever. Then `restart_action` decides: 1 leaves the resource failed, and 2 fails its group over. 0 disables
+restarts. A resource that cannot start on this node asks for a failover at once. One that cannot start anywhere
+never does.
+
 Once the quick restarts are used up or skipped, the resource is retried indefinitely with exponential backoff. The delay
 doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215). Disabling restarts also disables retries.
 """

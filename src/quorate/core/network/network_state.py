@@ -2,6 +2,9 @@
 
 Two interfaces reach each other if both adapters have a link, and each node reports receiving the other's heartbeats on
 this network. If the network carries no heartbeats, or the nodes have not reported yet, only the links are considered.
+
+Only nodes that are up count. An interface has *failed* if it reaches no other one, and is *unreachable* if it misses
+one that has not failed. A network is *up* if all pairs reach each other, *down* if none does, and else *partitioned*.
 """
 
 from __future__ import annotations

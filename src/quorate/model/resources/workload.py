@@ -258,7 +258,10 @@ class GroupSetSpec(Value, frozen=True, kw_only=True):
 
 
 class GroupIntent(Value, frozen=True, kw_only=True):
-    """The desired state of a group and its resources, with pending requests such as a move."""
+    """The desired state of a group and its resources, with pending requests such as a move.
+
+    Only a request changes the desired state. Failures, failovers, drains, moves and shutdowns keep it.
+    """
 
     persistent_state: bool = False
     own_states: dict[str, bool] = {}

@@ -1,7 +1,6 @@
 """Tell the daemon which network paths to other nodes work.
 
-A report is sent every second, and immediately when a path fails or recovers. Each such change is also logged
-(rule 3).
+A report is sent every second, and immediately when a path fails or recovers. Each such change is also logged.
 """
 
 from __future__ import annotations

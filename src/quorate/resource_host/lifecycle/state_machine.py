@@ -13,6 +13,9 @@ methods of the resource type, and "defer" means that the request is executed aft
 
 FAILED and OFFLINE are reported only when all programs and addresses of the resource are gone. Until then, the reported
 state is STOPPING, or UNABLE_TO_STOP if `terminate` keeps failing.
+
+The pending timeout limits the time between two reports of progress, not the whole start or stop. Health checks run only
+while the resource is ONLINE, one at a time. A failed `looks_alive` calls `is_alive` at once, and only that decides.
 """
 
 from __future__ import annotations
