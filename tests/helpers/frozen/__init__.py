@@ -1,0 +1,1 @@
+"""Makes and reads the stored data of releases."""
