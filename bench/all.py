@@ -23,7 +23,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from runner.soak import has_this_product
+from runner.history import History
 
 import comparison
 import curves
@@ -133,7 +133,7 @@ def main() -> int:
         return 2
     machine = this_machine()
     if options.stale:
-        done = kept_commands(kept, machine, lambda commit: has_this_product(DIRECTORY.parent, commit))
+        done = kept_commands(kept, machine, has_this_product)
         commands = {command: limit_min for command, limit_min in commands.items() if command not in done}
         if not commands:
             print("These benchmarks have kept figures for this product and this machine. Nothing is left to run.")
@@ -193,6 +193,12 @@ def try_smallest(chosen: Iterable[Benchmark]) -> int:
         print(f"{one.name}: {problem or 'works'}", *(figure.name for figure in figures), sep="\n  ", flush=True)
         status |= bool(problem) and not problem.startswith(LEFT_OUT)
     return status
+
+
+def has_this_product(commit: str) -> bool:
+    """Return True if the working files build the same product as this commit."""
+    history, product = History(DIRECTORY.parent), ("src/", "packaging/", "requirements/", "pyproject.toml")
+    return history.knows(commit) and not any(file.startswith(product) for file in history.differing_files(commit))
 
 
 def kept_commands(kept: Iterable[Run], machine: str, counts: Callable[[str], bool]) -> set[str]:

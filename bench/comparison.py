@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from figures import Figure, shown
-from quorate.model.base import Value, decode, encode
+from quorate.model.base import Value, decode, encode, replace
 from quorate.output.page import Page, Section, Table
 
 SMALL: Final = 0.05
@@ -63,10 +63,22 @@ def key_of(figure: Figure) -> str:
 
 
 def write(directory: Path, run: Run) -> Path:
-    """Keep a run. Return the path of its file. The names of the files are in the order of their dates."""
+    """Keep a run, and delete the earlier figures of its commands. Return the path of its file."""
     directory.mkdir(exist_ok=True)
-    path = directory / f"{run.date.replace(':', '')}.json"
-    path.write_bytes(msgspec.json.format(encode(run), indent=2) + b"\n")
+    for older in read(directory):
+        current = older.figures.keys() - run.figures.keys()
+        figures = {command: values for command, values in older.figures.items() if command in current}
+        stolen = {command: percent for command, percent in older.stolen_percent.items() if command in current}
+        _save(directory, replace(older, figures=figures, stolen_percent=stolen))
+    return _save(directory, run)
+
+
+def _save(directory: Path, run: Run) -> Path:
+    path = directory / f"{run.date.replace(':', '')}.json"  # the names sort by date
+    if run.figures:
+        path.write_bytes(msgspec.json.format(encode(run), indent=2) + b"\n")
+    else:
+        path.unlink()
     return path
 
 

@@ -22,7 +22,7 @@ from fakes.worker_memory import MemoryWorker
 from hostile_texts import hostile_texts
 from in_every_process.loop_watch import slowdown
 from in_memory.console_browser import Browser, browser
-from in_soak import SEED
+from in_soak import SEED, first
 from servers.rest_server import SITE, Rest, codes, rest_server
 from starlette.routing import Route as ServedRoute
 
@@ -143,18 +143,22 @@ def requests(route: Route, size: int, shape: int) -> Iterator[tuple[str, str, di
             yield "POST", "/v1/changes", {}, {"changes": changes}
 
 
+ONCE_FAILED = [("administrator", seed) for seed in (615916235, 707648322, 572739564)]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "role", ["viewer", *(pytest.param(role, marks=pytest.mark.soak) for role in ("operator", "administrator"))]
+    "case", first(1, [*((role, SEED) for role in ("viewer", "operator", "administrator")), *ONCE_FAILED]), ids=str
 )
-async def test_no_route_computes_for_long_in_the_daemon(rest: Rest, steps_s: list[float], role: str) -> None:
+async def test_no_route_computes_for_long_in_the_daemon(rest: Rest, steps_s: list[float], case) -> None:
+    role, seed = case
     own, slow = Role[role.upper()], list[str]()
     async with rest.remote(role) as http:
         for number, route in enumerate(route for route in ROUTES if route.preview_role <= own):
             size = min(route.body_limit(own), MAX_BODY_BYTES) - 1000
             # The preview of an administrator runs the same command as the change, and leaves the cluster as it is.
             preview = {"preview": "true"} if "preview" in route.query and own is not Role.OPERATOR else {}
-            for method, path, query, body in requests(route, size, (SEED + number) % 1000):
+            for method, path, query, body in requests(route, size, (seed + number) % 1000):
                 steps_s.clear()
                 response = await http.request(method, path, params=preview | query, json=body)
                 assert sum(steps_s) > 0, f"the time of {route.path} was not counted"

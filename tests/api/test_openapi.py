@@ -157,13 +157,31 @@ def is_number(value: object) -> bool:
         return False
 
 
+ONCE_FAILED = (
+    ("GET /v1/events", 600527749),
+    ("PATCH /v1/alert-receivers/{name}", 152608559),
+    ("POST /v1/tokens", 152608559),
+    ("POST /v1/nodes/{name}/resume", 330511851),
+)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("count", first(1, [2, 400]))
 @pytest.mark.parametrize("label", LABELS)
 def test_responses_are_as_the_openapi_document_says(label: str, count: int, cluster: Cluster) -> None:
+    check_responses(cluster, label, count, SEED)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("label", "failed_seed"), ONCE_FAILED)
+def test_responses_are_as_documented_with_each_seed_that_once_failed(label, failed_seed, cluster) -> None:
+    check_responses(cluster, label, 400, failed_seed)
+
+
+def check_responses(cluster: Cluster, label: str, count: int, chosen_seed: int) -> None:
     operation = operations()[label]
 
-    @seed(SEED + 1)
+    @seed(chosen_seed + 1)
     @settings(
         max_examples=count,
         database=None,

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from real_nodes.built_packages import ROOT, locked_tool, output_of
+from runner.soak import RECORD
 
 from quorate.model.cluster.versions import VERSION
 
@@ -39,12 +40,16 @@ def shell(script: str) -> str:
 
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The working files with a tag, and a key for signatures."""
+    """The working files with a tag whose soak has passed, and a key for signatures."""
     directory = tmp_path_factory.mktemp("clone")
     shell(f"""
         cd {ROOT}; git ls-files -z | xargs -0 cp --parents -t {directory}; mkdir -p build/inputs; cd {directory}
         sed -i 's/(not released)/(2026-01-01)/' CHANGELOG.md
-        git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm release
+        sed -i 's/is the commit `[0-9a-f]*`/is the commit `previous`/' CHANGELOG.md
+        commit() {{ git -c user.name=test -c user.email=test@localhost commit -qam "$@"; }}
+        git init -q; git add .; commit previous; git tag previous; commit soaked --allow-empty
+        sed -Ei 's/"commit":"[^"]*","result":"[a-z]*"/"commit":"'$(git rev-parse HEAD)'","result":"passed"/' {RECORD}
+        commit release
         git tag v{VERSION}
         ln -s {ROOT}/.venv .; mkdir build; ln -s {ROOT}/build/inputs build
         printf '#!/bin/sh\\n' >scripts/setup  # it would install this folder into the environment

@@ -51,6 +51,7 @@ ONCE_FAILED: Final = [
     ("keep_running", 790541097),
     ("replicas", 537461039),
     ("cluster", 157505333),
+    *(("upgrades", seed) for seed in range(157505313, 157505370, 10)),
     ("fenced_pair", 718895059),
     ("fenced_pair", 718893890),
     ("fenced_pair", 718893966),

@@ -5,25 +5,28 @@ from __future__ import annotations
 from collections import Counter
 
 import pytest
-from in_soak import SEED
+from in_soak import SEED, first
 from simulator.replication.adoption import AdoptingDatabase, BrokenAdoption
 from simulator.replication.rules import Broke
 
 CAUGHT_WITHIN = 300
+ONCE_FAILED = range(88724571, 88726571)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("count", [40, pytest.param(2000, marks=pytest.mark.soak)])
-def test_replicas_go_on_with_the_adopted_data_and_lose_no_later_change(count: int) -> None:
+@pytest.mark.parametrize("seeds", first(1, [range(SEED, SEED + 40), range(SEED, SEED + 2000), ONCE_FAILED]))
+def test_replicas_go_on_with_the_adopted_data_and_lose_no_later_change(seeds: range) -> None:
     counts = Counter[str]()
-    for seed in range(SEED, SEED + count):
+    for seed in seeds:
         database = AdoptingDatabase(seed)
         try:
             database.run()
         except Broke as broke:
             pytest.fail(f"seed {seed}: {broke}")
         counts.update(database.counts)
-    assert all(counts[what] >= count // 5 for what in ("adopted", "decided without a node", "got a new copy")), counts
+    assert all(counts[what] >= len(seeds) // 5 for what in ("adopted", "decided without a node", "got a new copy")), (
+        counts
+    )
 
 
 @pytest.mark.parametrize("fault", BrokenAdoption, ids=lambda fault: fault.name.lower())

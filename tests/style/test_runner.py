@@ -11,10 +11,9 @@ import threading
 from pathlib import Path
 from typing import Final
 
-import click
 import pytest
 from real_nodes.logs_of_failed_tests import has_late_freeze
-from runner import branch_coverage, soak
+from runner import branch_coverage
 from runner.run import PYTEST, Run
 from runner.stalls import SHORTEST_STALL_S, measuring_stalls, read_stalls
 
@@ -176,72 +175,6 @@ def test_coverage_may_rise_but_not_fall() -> None:
     found = branch_coverage.problems({"api": 89.9999, "cli": 81.0, "core": 97.55}, {"api": 90, "cli": 80, "core": 95})
     assert [line.partition(":")[0] for line in found] == ["api has fallen to 89.99 %, below 90 %"]
     assert branch_coverage.read_floors(ROOT)["core"] >= 95
-
-
-def entry(part: str, day: int, *, failed: tuple[str, ...] = ()) -> soak.Entry:
-    return soak.Entry(
-        part=part,
-        date=f"2026-01-{day:02}",
-        commit=f"c{day}",
-        result="failed" if failed else "passed",
-        seconds=1,
-        seed=day,
-        passed=1,
-        failed=failed,
-    )
-
-
-RECORD: Final = (
-    entry("a", 1, failed=("x.py::test_x", "promises")),
-    entry("b", 2),
-    entry("c", 3),
-    entry("a", 4),
-    entry("c", 5, failed=("y.py::test_y",)),
-)
-
-
-def test_parts_that_failed_or_never_ran_are_the_stalest() -> None:
-    assert soak.stale_parts("abcd", RECORD, lambda _: False) == ["c", "d", "b", "a"]
-
-
-def test_part_is_not_stale_if_it_has_passed_with_this_product() -> None:
-    assert soak.stale_parts("abcd", RECORD, {"c3", "c4", "c5"}.__contains__) == ["c", "d", "b"]
-
-
-def test_change_of_the_source_makes_a_pass_stale_and_a_change_of_a_page_does_not(tmp_path: Path) -> None:
-    (tmp_path / "src").mkdir()
-    for name in ("src/a.py", "README.md"):
-        (tmp_path / name).write_text("before")
-    for words in ("init", "add .", "-c user.name=test -c user.email= commit --no-gpg-sign -m first"):
-        subprocess.run(("git", *words.split()), cwd=tmp_path, capture_output=True, check=True)
-    (tmp_path / "README.md").write_text("after")
-    assert soak.has_this_product(tmp_path, "HEAD")
-    assert not soak.has_this_product(tmp_path, "HEAD-dirty")
-    (tmp_path / "src/a.py").write_text("after")
-    assert not soak.has_this_product(tmp_path, "HEAD")
-
-
-def test_damaged_lines_of_the_record_are_all_named(tmp_path: Path) -> None:
-    (tmp_path / "tests").mkdir()
-    soak.add_to_record(tmp_path, RECORD[0])
-    with (tmp_path / soak.RECORD).open("a") as file:
-        file.write('<<<<<<< HEAD\n{"part": "a"}\n')
-    with pytest.raises(click.ClickException, match=r"(?s)line 2: .*line 3: .*delete this line"):
-        soak.read_record(tmp_path)
-
-
-def test_seed_that_failed_is_kept_after_its_part_has_passed() -> None:
-    assert soak.failed_seeds("a", RECORD) == {1: {"x.py::test_x"}}
-
-
-def test_each_file_with_tests_for_the_soak_is_in_one_part() -> None:
-    parts = [part for part in soak.read_parts(ROOT).values() if part.marks in {soak.ALL_MARKS, "soak"}]
-    assert [path for part in parts for path in part.tests if not (ROOT / path).exists()] == []
-    for_the_soak = re.compile(r"mark\.soak|^from in_soak import .*\bfirst\b", re.MULTILINE)
-    others = (file for file in ROOT.glob("tests/**/test_*.py") if file.name != Path(__file__).name)
-    files = [file.relative_to(ROOT) for file in others if for_the_soak.search(file.read_text())]
-    counts = {str(file): sum(file.is_relative_to(path) for part in parts for path in part.tests) for file in files}
-    assert {file: count for file, count in counts.items() if count != 1} == {}, f"correct {soak.PARTS}"
 
 
 def test_unknown_part_of_the_soak_is_refused_with_the_names_of_all_parts() -> None:

@@ -370,13 +370,26 @@ def read(name: str, data: bytes) -> None:
     assert time.thread_time() - began_s < TIMEOUT_S * slowdown(), f"{name}: {len(data)} bytes: {data[:400]!r}"
 
 
+ONCE_FAILED = (("objects of a backup", 918069898), ("connection to the database", 960793041))
+
+
+def read_changed_samples(name: str, count: int, seed: int) -> None:
+    chance = random.Random(f"{name} {count + seed}")
+    for _ in range(count // PARSERS[name].effort):
+        read(name, mutated(chance.choice(PARSERS[name].samples), chance))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("count", first(1, [300, 100_000]))
 @pytest.mark.parametrize("name", PARSERS)
 def test_randomly_changed_input_causes_no_undeclared_error(name: str, count: int) -> None:
-    chance = random.Random(f"{name} {count + SEED}")
-    for _ in range(count // PARSERS[name].effort):
-        read(name, mutated(chance.choice(PARSERS[name].samples), chance))
+    read_changed_samples(name, count, SEED)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "seed"), ONCE_FAILED)
+def test_input_of_each_seed_that_once_failed_causes_no_undeclared_error(name: str, seed: int) -> None:
+    read_changed_samples(name, 100_000, seed)
 
 
 @pytest.mark.slow

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
-import random
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
@@ -20,6 +18,7 @@ from needs import Plan
 
 from quorate.runtime.clock import boot_time_s
 from runner import branch_coverage, soak
+from runner.history import History
 from runner.run import Run
 from runner.stalls import measuring_stalls
 
@@ -35,7 +34,7 @@ WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soa
 @click.command(context_settings={"help_option_names": ("-h", "--help")})
 @click.option("--strict", is_flag=True, help="Fail if a test is skipped because this machine cannot run it.")
 @click.option("--soak", "in_soak", is_flag=True, help="Run the named parts of the soak, or all parts, and record them.")
-@click.option("--stale", is_flag=True, help="With --soak: run the parts that have not passed with this product yet.")
+@click.option("--stale", is_flag=True, help="With --soak: run the parts whose paths changed since their pass.")
 @click.option("--list", "only_list", is_flag=True, help="With --soak: show the parts and their last runs. Run nothing.")
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="With --soak: use this seed instead of a new one.")
 @click.argument("names", metavar="[PATH... | --soak [PART]...]", nargs=-1)
@@ -62,14 +61,14 @@ def main(
         _list_parts(parts, record)
         return
     if stale:
-        names = tuple(_stale_parts(parts, record))
+        names = tuple(soak.stale_parts(parts, record, History(ROOT)))
         if not names:
-            print("Every part of the soak has passed with this product.")
+            print("No part of the soak is stale.")
             return
     with _new_run() as run:
         if in_soak:
             for name in dict.fromkeys(names or parts):
-                _run_part(run, name, parts[name], random.randrange(10**6, 10**9) if seed is None else seed)
+                _run_part(run, name, parts[name], soak.next_seed(record.get(name)) if seed is None else seed)
         else:
             _run_tests(run, names)
         if strict:
@@ -148,29 +147,24 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
     run.check_promises()
 
 
-def _stale_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> list[str]:
-    return soak.stale_parts(parts, record, lambda commit: soak.has_this_product(ROOT, commit))
-
-
-def _list_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> None:
-    stale, width = _stale_parts(parts, record), max(map(len, parts))
-    for name, last in soak.last_runs(parts, record).items():
-        result = f"{last.result} on {last.date[:10]} at {last.commit}, in {last.seconds} s" if last else "has never run"
-        print(f"{name:<{width}} {result}{'; stale' * (name in stale)}\n{'':<{width}} {parts[name].about}")
-    print(f"\n{len(parts) - len(stale)} of {len(parts)} parts have passed with this product.")
+def _list_parts(parts: dict[str, soak.Part], record: dict[str, soak.Entry]) -> None:
+    stale, width = soak.stale_parts(parts, record, History(ROOT)), max(map(len, parts))
+    for name, part in parts.items():
+        print(f"{name:<{width}} {part.about}")
+        if last := record.get(name):
+            print(f"{'':<{width}} {last.result} on {last.date[:10]} at {last.commit}, in {last.seconds} s")
+        if name in stale:
+            print(f"{'':<{width}} STALE: {stale[name]}")
+    minutes = sum(parts[name].minutes for name in stale)
+    print(f"\n{len(stale)} of {len(parts)} parts are stale. They take about {minutes} minutes.")
 
 
 def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:
     """Run one part of the soak, record it, and count it in the whole run."""
     if (plan := whole.set_up(part.marks, part.tests, as_root=part.as_root)) is None:
         return
-    commit, began_s = _commit(), boot_time_s()
+    commit, began_s = History(ROOT).head(ignoring=soak.RECORD), boot_time_s()
     with _new_run() as run:
-        # A run on real nodes depends on more than its seed, and takes too long to repeat it for ever.
-        for old_seed, tests in ({} if part.as_root else soak.failed_seeds(name, soak.read_record(ROOT))).items():
-            options, variables = _settings(part, old_seed)
-            only = (*options, *(f"--only={test}" for test in tests))
-            run.tests(f"{name}: seed {old_seed}, which once failed", only, part.tests, environment=variables)
         heading, (options, variables) = f"{name}: {part.about} (--seed {seed})", _settings(part, seed)
         if part.measures_coverage:
             _measure_coverage(run, plan)
@@ -193,7 +187,7 @@ def _run_part(whole: Run, name: str, part: soak.Part, seed: int) -> None:
         failed=failed,
         repeated=tuple(run.repeated),
     )
-    soak.add_to_record(ROOT, entry)
+    soak.record_run(ROOT, entry)
     run.say(f"\nPart {name} has {entry.result} in {entry.seconds} s. Commit {soak.RECORD}.")
 
 
@@ -222,14 +216,6 @@ def _measure_coverage(run: Run, plan: Plan) -> None:
         run.say(f"   {package:<14} {floors.get(package, 0):5.1f} % {alone[package]:18.1f} % {figure:9.1f} %")
     advice = f"the files in {COVERAGE.relative_to(ROOT)} list the lines that no test has reached"
     run.check("coverage", advice, lambda: "\n".join(branch_coverage.problems(together, floors)))
-
-
-def _commit() -> str:
-    def git(*words: str) -> str:
-        return subprocess.run(("git", *words), cwd=ROOT, capture_output=True, text=True, check=False).stdout.strip()
-
-    changes = git("status", "--porcelain", "--", ".", f":!{soak.RECORD}")
-    return (git("rev-parse", "--short=10", "HEAD") or "unknown") + ("-dirty" if changes else "")
 
 
 main(prog_name="./test")

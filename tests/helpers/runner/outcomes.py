@@ -82,14 +82,8 @@ class _Writer:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--outcomes", type=Path, help="append the outcome of each test to this file")
-    parser.addoption("--only", action="append", help="run only this test; it is no error if it does not exist")
 
 
 def pytest_configure(config: pytest.Config) -> None:
     if not hasattr(config, "workerinput"):  # workers of xdist send their reports to the process that started them
         config.pluginmanager.register(_Writer(config.getoption("outcomes")))
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    if only := config.getoption("only"):
-        items[:] = [item for item in items if item.nodeid in only]

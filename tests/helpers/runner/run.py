@@ -226,8 +226,7 @@ class Run:
                 self._pytest_pid = 0
         found = read_outcomes(self._outcomes)
         has_failure = any(outcome.result == "failed" for outcome in found.values())
-        is_empty = status == 5 and any(word.startswith("--only=") for word in arguments)
-        if status != int(has_failure) and not is_empty and not any("::" not in name for name in found):
+        if status != int(has_failure) and not any("::" not in name for name in found):
             # pytest has not run all tests, or has had an error outside of them. No second try can erase this.
             name = f"{heading}: pytest ended with status {status}"
             found[name] = Outcome(name, "failed")

@@ -1,33 +1,44 @@
-"""The parts of the soak (tests/soak.toml), and the record of their runs (tests/soak-record.jsonl)."""
+"""The parts of the soak (tests/soak.toml), and the record of their last runs (tests/soak-record.jsonl)."""
 
 from __future__ import annotations
 
-import subprocess
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
-from pathlib import Path
+import random
+from collections.abc import Mapping
+from pathlib import Path, PurePath
 from typing import Final, Literal
 
 import click
 import msgspec
 
+from runner.history import History
+
 PARTS: Final = "tests/soak.toml"
 RECORD: Final = "tests/soak-record.jsonl"
 ALL_MARKS: Final = "soak or not soak"
-PRODUCT: Final = ("src", "packaging", "requirements", "pyproject.toml")
-"""The files that decide what a release does."""
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One part. tests/soak.toml explains the fields."""
 
     about: str
+    minutes: int
+    paths: tuple[str, ...]
     tests: tuple[str, ...] = ()
     marks: str = ALL_MARKS
     as_root: bool = True
     workers: int = 2
     environment: dict[str, str] = {}
     measures_coverage: bool = False
+
+    def covers(self, file: str) -> bool:
+        """Return True if a change of this file, named from the repository's root, makes the part stale."""
+        return any(matches(path, file) for path in self.paths)
+
+
+def matches(path: str, file: str) -> bool:
+    """Return True if an item of `paths` names this file, or a directory above it."""
+    pattern, named = PurePath("/src/quorate", path), PurePath("/", file)
+    return named.full_match(pattern) or named.is_relative_to(pattern)
 
 
 class Entry(msgspec.Struct, frozen=True, kw_only=True):
@@ -50,8 +61,8 @@ def read_parts(root: Path) -> dict[str, Part]:
     return msgspec.toml.decode((root / PARTS).read_bytes(), type=dict[str, Part])
 
 
-def read_record(root: Path) -> list[Entry]:
-    """Return all runs, the oldest first. Raises ClickException, which names every damaged line."""
+def read_record(root: Path) -> dict[str, Entry]:
+    """Return the last run of each part. Raises ClickException, which names every damaged line."""
     entries, problems = list[Entry](), list[str]()
     for number, line in enumerate((root / RECORD).read_bytes().splitlines(), 1):
         try:
@@ -60,41 +71,32 @@ def read_record(root: Path) -> list[Entry]:
             problems.append(f"{RECORD}, line {number}: {problem}; correct or delete this line")
     if problems:
         raise click.ClickException("\n".join(problems))
-    return sorted(entries, key=lambda entry: entry.date)
+    return {entry.part: entry for entry in sorted(entries, key=lambda entry: entry.date)}
 
 
-def add_to_record(root: Path, entry: Entry) -> None:
-    with (root / RECORD).open("ab") as file:
-        file.write(msgspec.json.encode(entry) + b"\n")
+def record_run(root: Path, entry: Entry) -> None:
+    """Replace the line of the entry's part."""
+    record = read_record(root) | {entry.part: entry}
+    (root / RECORD).write_bytes(msgspec.json.Encoder().encode_lines(record[part] for part in sorted(record)))
 
 
-def last_runs(parts: Iterable[str], record: Sequence[Entry]) -> dict[str, Entry | None]:
-    last = {entry.part: entry for entry in record}
-    return {part: last.get(part) for part in parts}
+def stale_parts(parts: Mapping[str, Part], record: Mapping[str, Entry], history: History) -> dict[str, str]:
+    """Return the parts that must run, each with the reason. The shortest come first, so that a failure shows early."""
+    shortest_first = sorted(parts, key=lambda name: parts[name].minutes)
+    return {name: why for name in shortest_first if (why := _why_stale(parts[name], record.get(name), history))}
 
 
-def has_this_product(root: Path, commit: str) -> bool:
-    """Return True if a recorded commit has the same product as the working tree. False if git does not know it."""
-    words = ("git", "diff", "--quiet", commit, "--", *PRODUCT)
-    return subprocess.run(words, cwd=root, capture_output=True, check=False).returncode == 0
+def _why_stale(part: Part, last: Entry | None, history: History) -> str:
+    if last is None:
+        return "it has never run"
+    if last.result == "failed":
+        return "its last run failed"
+    if not history.knows(last.commit):
+        return f"it passed on {last.commit}, which is no commit of this repository"
+    changed = (file for file in history.differing_files(last.commit) if part.covers(file))
+    return next((f"{file} has changed" for file in changed if history.code_differs(last.commit, file)), "")
 
 
-def stale_parts(parts: Iterable[str], record: Sequence[Entry], counts: Callable[[str], bool]) -> list[str]:
-    """Return the parts that must run again. `counts` says if a pass on a commit is still valid.
-
-    Parts that have never run, or have failed, come first, and then those whose pass is oldest.
-    """
-    last = last_runs(parts, record)
-    passes = {part: run for part, run in last.items() if run and run.result == "passed"}
-    stale = [part for part in last if part not in passes or not counts(passes[part].commit)]
-    return sorted(stale, key=lambda part: passes[part].date if part in passes else "")
-
-
-def failed_seeds(part: str, record: Sequence[Entry]) -> dict[int, set[str]]:
-    """Return each seed with which tests of this part have ever failed, with these tests."""
-    found = defaultdict[int, set[str]](set)
-    for entry in record:
-        for test in entry.failed:
-            if entry.part == part and "::" in test:
-                found[entry.seed].add(test)
-    return found
+def next_seed(last: Entry | None) -> int:
+    """Return a new seed, or the one that failed: a pass with another seed would hide the failure."""
+    return last.seed if last and last.result == "failed" else random.randrange(10**6, 10**9)

@@ -43,9 +43,9 @@ def test_figures_are_compared_with_the_newest_run_of_the_same_machine_and_option
     ]
     for one in runs:
         write(directory, one)
-    assert read(directory) == runs[::-1]
-    assert compare(MOVE, "outages", "here", read(directory)) == Comparison(MOVE, 20.0)
-    assert compare(MOVE, "outages --runs 3", "here", read(directory)) == Comparison(MOVE, 40.0, "other machine")
+    assert read(directory) == [runs[3], runs[2]]
+    assert compare(MOVE, "outages", "here", runs[::-1]) == Comparison(MOVE, 20.0)
+    assert compare(MOVE, "outages --runs 3", "here", runs[::-1]) == Comparison(MOVE, 40.0, "other machine")
 
 
 def test_table_has_targets_in_words_and_ends_with_what_got_worse_and_what_failed() -> None:
@@ -147,3 +147,9 @@ def test_curve_has_the_newest_value_of_each_size() -> None:
 def test_every_benchmark_is_run() -> None:
     programs = {path.stem for path in DIRECTORY.glob("*.py") if '__name__ == "__main__"' in path.read_text()}
     assert programs - {"all", "client_programs"} == {one.name for one in BENCHMARKS}
+
+
+def test_kept_run_deletes_the_figures_that_it_replaces(tmp_path):
+    for day, commands in enumerate((("a", "b"), ("a",), ("a", "c")), 1):
+        write(tmp_path, Run(date=f"day{day}", commit="", machine="", figures={one: {"x": day} for one in commands}))
+    assert [one.figures for one in read(tmp_path)] == [{"a": {"x": 3}, "c": {"x": 3}}, {"b": {"x": 1}}]
