@@ -11,7 +11,7 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 
-VERSION: Final = "2.0.1"
+VERSION: Final = "2.1.0"
 PROTOCOL_RELEASE: Final = 5
 MIN_COMPATIBLE_RELEASE: Final = 4
 MIN_BACKUP_LEVEL: Final = 3
