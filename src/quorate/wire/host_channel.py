@@ -137,6 +137,7 @@ class Open(_Message, frozen=True, tag="open"):
     """Identifies the settings of the health check in its results."""
     maintained: bool = False
     """True if the resource is in maintenance, so that failed health checks are ignored."""
+    disposable_paths: tuple[str, ...] = ()
     group_id: str = ""
     group: str = ""
     """Name of the resource's group."""

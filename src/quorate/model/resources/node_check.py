@@ -7,6 +7,7 @@ from typing import Final
 
 from quorate.model.base import Value, field, set_frozen_field
 from quorate.model.old_names import with_current_names, with_stored_names
+from quorate.model.resources.local_state import StatePath
 from quorate.model.resources.properties import PropertyValue
 
 PATH_SAFE_CHECK_CODE: Final = "path_safe"
@@ -78,6 +79,8 @@ class PreflightResult(Value, frozen=True, kw_only=True):
     """Each requirement of the resource, and whether the node meets it."""
     unusable: str = ""
     """Why the node could not load or check the resource type. Empty if it could."""
+    local_state: tuple[StatePath, ...] = ()
+    """The response to `PreflightRequest.finds_state`."""
 
 
 class PreflightRequest(Value, frozen=True, kw_only=True):
@@ -95,6 +98,10 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
     """Always sent as True. Without it, a node of 1.x gives up after 2 s."""
     other_disks: tuple[str, ...] = ()
     """Disks that are in use. If given, the node checks only whether `properties` have other names for them."""
+    finds_state: bool = False
+    """If true, the node only reports where on its own disk the resource would keep data."""
+    ignored_paths: tuple[str, ...] = ()
+    """The paths that `finds_state` leaves out."""
 
     def __post_init__(self) -> None:
         set_frozen_field(self, "stored_properties", with_stored_names(self.type, self.stored_properties))

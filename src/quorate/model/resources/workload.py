@@ -92,6 +92,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """Files and directories that are compared between possible owners, in addition to those that nodes find."""
     config_paths_excluded: tuple[str, ...] = ()
     drift_delay_s: int = 3600
+    disposable_paths: tuple[str, ...] = ()
+    """Files and directories on the node's own disk whose content may stay behind when the group leaves the node."""
     separate_monitor: bool = False
     stop_failure_action: StopFailureAction = "end"
     checkpoints: tuple[Checkpoint, ...] = ()

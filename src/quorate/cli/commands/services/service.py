@@ -183,9 +183,12 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
         echo(f"  {_psql_login_command(database)}")
     if is_started and any(one.type == REPLICATED_DISK_TYPE for one in group.resources):
         echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
-    for problem in session.call(api.SHOW_CLUSTER()).problems:
-        if problem.where == f"group.{group.name}" and problem.code in {"watchdog_missing", "fence_device_missing"}:
+    problems = [one for one in session.call(api.SHOW_CLUSTER()).problems if one.where == f"group.{group.name}"]
+    for problem in problems:
+        if problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)
+    if local := [one for one in problems if one.code == "group_has_local_state"]:  # only its start could show that
+        raise Refused(local)
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
         return echo(f"next: {'; '.join(starts)}")
