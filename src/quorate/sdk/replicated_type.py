@@ -63,6 +63,9 @@ class ReplicaPosition(msgspec.Struct, frozen=True):
     """The identity of the data set. All its replicas share it, and a newly created data set gets a new one."""
     order: tuple[int, ...]
     """The position of the latest change. It starts with the generation, and later changes compare higher."""
+    has_crashed: bool = False
+    """True if a crash may have cost the replica acknowledged changes, although `order` does not show that. The cluster
+    then prefers another replica, and promotes this one only after all others have reported their positions."""
 
 
 class Adoption(msgspec.Struct, frozen=True):

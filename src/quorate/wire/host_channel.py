@@ -349,6 +349,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     used_generation: int = 0
     position: tuple[int, ...] | None = ()
     """None while the replica does not know its position."""
+    has_crashed: bool = False
     complete: bool = False
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""

@@ -13,7 +13,8 @@ from quorate.core.failover.replica_reports import (
 )
 from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.replicas import durability_policy_of
-from quorate.core.replication.primary_election import missing_position_reports, without_never_primary
+from quorate.core.replication.crashed_replicas import missing_reports_after_crashes
+from quorate.core.replication.primary_election import without_never_primary
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
@@ -83,7 +84,7 @@ def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaRep
         for node, status in replica_statuses(view, found.spec.id).items()
         if status.is_intact(found.record.data) and not status.problem
     }
-    if not missing_position_reports(found.record, {**coming, **found.positions}):
+    if not missing_reports_after_crashes(found.record, {**coming, **found.positions}, found.crashed):
         return []
     steps = [
         f"if {node_label(view, needed.node)} is certainly off, confirm it: "

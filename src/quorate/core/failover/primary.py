@@ -33,6 +33,7 @@ from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
+from quorate.core.replication.crashed_replicas import without_crashed_replicas
 from quorate.core.replication.primary_election import (
     missing_position_reports,
     most_advanced_node,
@@ -157,6 +158,9 @@ def _with_newest_replica(
     if not positions:
         barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
         return DecisionResult(waits=(*missing_replica_reasons(view, found), *barred))
+    intact = without_crashed_replicas(found.record, positions, found.crashed)
+    if any(placement_violation(placement_state, group, node) is None for node in intact):
+        positions = intact  # a primary that has crashed outranks them, even if it lacks its last changes
     others = {node: position for node, position in positions.items() if node != current.owner}
     if current.cause == "returned" and others and not missing_position_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack

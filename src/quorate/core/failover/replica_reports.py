@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.placement.replicas import has_replica
+from quorate.core.replication.crashed_replicas import crashed_nodes, missing_reports_after_crashes
 from quorate.core.replication.primary_election import (
     MissingPositionReports,
     missing_position_reports,
@@ -38,6 +39,8 @@ class ReplicaReports(LocalValue, kw_only=True):
     positions: Mapping[int, ReplicationPosition]
     missing: tuple[MissingPositionReports, ...]
     """The reports that are missing before a primary with every acknowledged change can be chosen."""
+    crashed: frozenset[int]
+    """The nodes in `positions` whose replicas may have lost acknowledged changes in a crash."""
 
 
 def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
@@ -54,11 +57,13 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return None
-    positions = reported_positions(replica_statuses(view, spec.id), known.record, current.number)
-    missing = missing_position_reports(known.record, positions)
+    statuses = replica_statuses(view, spec.id)
+    positions = reported_positions(statuses, known.record, current.number)
+    crashed = crashed_nodes(statuses, known.record, positions)
+    missing = missing_reports_after_crashes(known.record, positions, crashed)
     if not positions and not missing:
         missing = (MissingPositionReports(primary=current.owner, nodes=(), needed=0),)
-    return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing)
+    return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing, crashed=crashed)
 
 
 def position_report_deadline_s(
@@ -98,6 +103,9 @@ def is_awaiting_standbys(view: ClusterView, found: ReplicaReports, cause: str) -
 def missing_replica_reasons(view: ClusterView, found: ReplicaReports) -> tuple[Reason, ...]:
     """Return a `Reason` for each missing replica report or lost replica that blocks a primary election."""
     missing = tuple(_missing_reason(view, found.spec, one) for one in found.missing)
+    if missing and found.crashed and not missing_position_reports(found.record, found.positions):
+        awaited = ", ".join(node_name(view, one.primary) for one in found.missing)
+        missing = (Reason(code="replica_crashed", node=min(found.crashed), subject=found.spec.name, detail=awaited),)
     lost = nodes_that_lost_data(view, found.spec) if missing else ()
     return (*missing, *(Reason(code="replica_data_lost", node=node, subject=found.spec.name) for node in lost))
 

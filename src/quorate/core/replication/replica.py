@@ -32,6 +32,7 @@ class ReplicaState(LocalValue):
     position: ReplicationPosition = ()
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
+    has_crashed: bool = False
     complete: bool = False
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""

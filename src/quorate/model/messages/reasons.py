@@ -321,6 +321,12 @@ REASONS: Final[Messages] = {
         cause="The replicas that have responded may lack changes. The group waits until the previous primary responds, "
         "or the replicas on these nodes.",
     ),
+    "replica_crashed": Message(
+        "{node} has crashed, so its replica of resource {subject:RESOURCE} may lack acknowledged changes that are on "
+        "{detail:NODES}",
+        cause="A crash can empty the cache of a disk, or hide that the disk had failed just before. The group waits "
+        "until the other replicas respond.",
+    ),
     "replica_data_lost": Message(
         "the data of resource {subject:RESOURCE} on {node} are missing, or older than they were",
         cause="The disk is not mounted, the data were deleted or replaced, or the disk was put back to an older copy. "

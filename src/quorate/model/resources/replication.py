@@ -180,6 +180,8 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     """True if the replica's location has any data, even data that the cluster did not create."""
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
+    has_crashed: bool = False
+    """True if a crash may have cost the replica acknowledged changes, although its position does not show that."""
     problem: str = ""
     """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
     details: ReplicaDetails = EMPTY_REPLICA_DETAILS

@@ -255,6 +255,7 @@ class HostConnections:
             used_generation=report.used_generation,
             position=report.position or (),
             is_exact=report.position is not None,
+            has_crashed=report.has_crashed,
             complete=report.complete,
             has_data=report.has_data,
             fits=report.fits,

@@ -342,6 +342,7 @@ class ReplicaRunner:
             adoption=self._saved.adoption,
             used_generation=self._saved.used_generation,
             position=position.order if position else None,
+            has_crashed=position is not None and position.has_crashed,
             complete=self._saved.complete and (position is not None or fits),
             has_data=has_data,
             fits=fits and not self._awaits_rebuild,

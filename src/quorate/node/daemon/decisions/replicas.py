@@ -367,6 +367,7 @@ class ReplicaManager:
             complete=state.complete,
             has_data=state.complete or state.has_data,
             is_exact=state.is_exact,
+            has_crashed=state.has_crashed,
             problem=state.problem,
             details=state.details,
             request=state.request,
