@@ -10,6 +10,12 @@ from typing import Final
 from quorate.model.messages.message import Message, Messages
 
 REASONS: Final[Messages] = {
+    "address_held": Message(
+        "group {subject:GROUP} has the virtual IP {detail:ADDRESS}",
+        cause="An address has one holder. A group keeps it while the resource should be online, also during a "
+        "failover. After a change of the address, it keeps the previous one until the resource has stopped. Give one "
+        "of the groups another address, or stop the holder's resource.",
+    ),
     "all_stay_offline": Message(
         "ignore_persistent_state_on_startup is set: no group starts when the cluster forms",
         cause="The whole cluster was down. The group is on hold until somebody brings it online.",
@@ -454,6 +460,11 @@ REASONS: Final[Messages] = {
     "priority_zero": Message(
         "the priority is 0: the group starts only on request",
         cause="The previous owner failed or was stopped. The group is on hold until somebody brings it online.",
+    ),
+    "record_unreadable": Message(
+        "the record {subject:KEY} of the cluster database cannot be read",
+        cause="The record may say that the group runs somewhere. So the group gets no new owner until the record is "
+        "repaired, and a node whose member record is unreadable gets no groups. `quorate status` names the damage.",
     ),
     "resource_failed_for_good": Message(
         "resource {subject:RESOURCE} failed, and has no restarts left{because:[: DETAIL]}",

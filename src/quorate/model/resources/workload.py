@@ -507,6 +507,8 @@ class GroupStatus(Value, frozen=True, kw_only=True):
     clear_failures: int = 0
     """The value of `clear_failures` in the intent that the owner has applied. Failure counts in a report with an older
     value are not used."""
+    addresses: dict[str, tuple[str, ...]] = {}
+    """The virtual IPs that the group holds, by resource (`core.placement.addresses`)."""
 
 
 def display_state(state: ResourceState) -> DisplayResourceState:
