@@ -129,6 +129,10 @@ class ReportNode(LocalValue):
     kind: StatusKind
 
 
+class DeleteUnreadableStatus(LocalValue):
+    """Identifies the etcd request that deletes one of this node's status records, because it cannot be decoded."""
+
+
 class ClearStoppingFlag(LocalValue):
     """Identifies the etcd request that clears this node's shutdown flag."""
 
@@ -141,5 +145,6 @@ Purpose = (
     | ReportGroups
     | ReportReplica
     | ReportNode
+    | DeleteUnreadableStatus
     | ClearStoppingFlag
 )

@@ -9,6 +9,7 @@ is detected by equal revisions of its membership key and the coordinator key (de
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
+from quorate.model import keys
 from quorate.model.cluster.membership import ClusterFormationRecord
 
 CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
@@ -24,6 +25,8 @@ def build_formation_record(view: ClusterView, node: int, wall_s: float) -> Clust
         return None
     if view.formed is not None and view.formed.record.epoch >= coordinator.record.epoch:
         return None
+    if (view.corrupt_revision(keys.CLUSTER_FORMATION) or 0) > coordinator.revision:
+        return None  # it was written after this cold start, and a new one would make groups wait for their nodes
     others = {other: known for other, known in sorted(view.authority.members.items()) if other != node}
     was_up = {
         other

@@ -51,6 +51,7 @@ from quorate.core.failover.primary import (
     move_off_node_with_lost_data,
 )
 from quorate.core.failover.replica_reports import replicated_resource
+from quorate.core.failover.unreadable import unreadable_record_wait, without_unreadable
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
@@ -74,6 +75,15 @@ def decide_group(placement_state: PlacementState, group: GroupSpec, decision_tim
     """Return a group's next assignment (its owner, and whether it runs there), or why the group must wait."""
     if is_clone_instance(group.id):
         return NO_CHANGE  # the decision about the stored group covers all its instances
+    view = placement_state.view
+    return unreadable_record_wait(view, group.id) or without_unreadable(
+        view, _decide_stored_group(placement_state, group, decision_time)
+    )
+
+
+def _decide_stored_group(
+    placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
+) -> DecisionResult:
     if group.is_cloned or placement_state.view.instances.get(group.id):
         return decide_instances(placement_state, group, decision_time)
     known = placement_state.view.assignments.get(group.id)

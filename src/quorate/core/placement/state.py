@@ -12,6 +12,7 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.occupancy import NodeLoad, NodeLoadTracker, build_allocation, current_allocation
+from quorate.model import keys
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS, FaultDomainKind
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
@@ -163,6 +164,8 @@ class PlacementState:
 def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
     """Return the reason why `node` takes no groups at all, such as being down or paused; None if it takes some."""
     known = view.authority.members.get(node)
+    if view.authority.corrupt and (key := keys.member_key(node)) in view.authority.corrupt:
+        return Reason(code="record_unreadable", node=node, subject=key)
     if known is None or known.record.state != "up":
         return Reason(code="node_down", node=node)
     if view.rebuild_hold is not None:

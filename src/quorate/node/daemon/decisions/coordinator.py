@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from quorate.control.execution.executor import allow_corrupt_overwrite
 from quorate.control.local_time import decision_time_at
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
@@ -87,8 +88,7 @@ class Coordinator:
         leads = KeyUnchanged(keys.COORDINATOR, coordinator.revision)
         formed = build_formation_record(view, self._node, wall_s)
         if formed is not None:
-            known = view.formed
-            before = unchanged_guard(keys.CLUSTER_FORMATION, known)
+            (before,) = allow_corrupt_overwrite(view, [unchanged_guard(keys.CLUSTER_FORMATION, view.formed)])
             return (
                 CommitRequest(purposes.AssignGroups(), (leads, before), (Put(keys.CLUSTER_FORMATION, encode(formed)),)),
                 [],
@@ -172,8 +172,10 @@ class _Transaction:
         else:  # an offline group is placed without regard to its rivals and its demand
             others = [group.id] if group.anti_affinity_class_names or group.demand else []
         for other in map(strip_instance_suffix, others):
-            record_key, intent = keys.INTENT_GROUP + other, view.intents.get(other)
-            self.guards.setdefault(record_key, unchanged_guard(record_key, intent))
+            # The record is only compared, so an unreadable one need not keep this group from starting.
+            key = keys.INTENT_GROUP + other
+            (guard,) = allow_corrupt_overwrite(view, [unchanged_guard(key, view.intents.get(other))])
+            self.guards.setdefault(key, guard)
 
 
 class NodeUptimeTracker:

@@ -56,6 +56,7 @@ from quorate.node.daemon.decisions.node_status import (
     build_connectivity_write,
     build_lease_expiry_write,
     build_software_status_write,
+    build_unreadable_status_delete,
     build_watchdog_status_write,
 )
 from quorate.node.daemon.decisions.outputs import Output, ReplicaCommand, StoreRequest
@@ -199,6 +200,7 @@ class DaemonStateMachine:
             case (
                 purposes.ClearStoppingFlag()
                 | purposes.CountFailures()
+                | purposes.DeleteUnreadableStatus()
                 | purposes.RecordWatchdogResets()
                 | purposes.ReportNode()
             ):
@@ -453,6 +455,7 @@ class DaemonStateMachine:
                 paths = None
         lacks_host = not self.hosts_ready and now >= self._host_expected_at
         for request in (
+            build_unreadable_status_delete(self.view, self.node),
             build_software_status_write(
                 self.view, self.node, replace(self.membership.software, lacks_resource_host=lacks_host)
             ),

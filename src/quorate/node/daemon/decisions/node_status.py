@@ -19,7 +19,18 @@ from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import WatchdogStatus
 from quorate.model.cluster.topology import HeartbeatPathsStatus
 from quorate.model.cluster.versions import SoftwareInfo
-from quorate.model.records import Guard, KeyUnchanged, Put, unchanged_guard
+from quorate.model.records import Delete, Guard, KeyUnchanged, Put, unchanged_guard
+
+
+def build_unreadable_status_delete(view: ClusterView, node: int) -> CommitRequest | None:
+    """Build the transaction that deletes an unreadable status of this node, or None if it has none.
+
+    No guard from the cache holds for such a record, so the node could never replace it.
+    """
+    key = next((key for key in view.corrupt if key.startswith(f"{keys.STATUS}{node}/")), "")
+    if (revision := view.corrupt_revision(key)) is None:
+        return None
+    return CommitRequest(purposes.DeleteUnreadableStatus(), (KeyUnchanged(key, revision),), (Delete(key),))
 
 
 def build_software_status_write(view: ClusterView, node: int, ours: SoftwareInfo) -> CommitRequest | None:
