@@ -1,7 +1,8 @@
 """The resource type Redis: one primary, which clients use, and replicas on other nodes.
 
-Redis replication is always asynchronous, so a failover can lose acknowledged writes. Replicas are ranked for promotion
-by a version counter stored with the data (`redis.state`), because the replication offset resets on each restart.
+Redis replication is always asynchronous, so a failover can lose the newest writes (`redis.loss_limit`). Replicas are
+ranked for promotion by a version counter stored with the data (`redis.state`), because the replication offset resets on
+each restart.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from quorate.resources.existing_data import foreign_database_error, no_data_erro
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.readiness import check_connections
+from quorate.resources.redis.loss_limit import LossLimit
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, redis_port_checker
 from quorate.resources.redis.state import RedisState
@@ -66,6 +68,7 @@ class Redis(ReplicatedType):
         self._marked = RedisState(data="")
         """The primary's state after it last incremented the version counter (`RedisState.mark`)."""
         self._stopped_at: ReplicaPosition | None = None
+        self._loss_limit: LossLimit | None = None
 
     # ---------------------------------------------------------------- data
 
@@ -306,10 +309,27 @@ class Redis(ReplicatedType):
         written = replace(state, generation=promotion.generation, mark=mark + 1)
         await self._store(written)
         await self._read_mark(written)
+        self._loss_limit = LossLimit(self._server, self.context.resource_id)
+        await self._rely_on(promotion.members)
+
+    async def _rely_on(self, members: tuple[str, ...]) -> None:
+        with _command_errors_as_failure():
+            await self._running_loss_limit().rely_on(members)
+
+    def _running_loss_limit(self) -> LossLimit:
+        if self._loss_limit is None:
+            raise ResourceFailed("Redis is not the primary any more")
+        return self._loss_limit
+
+    async def _end_loss_limit(self) -> None:
+        limit, self._loss_limit = self._loss_limit, None
+        if limit is not None:
+            await limit.close()
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
-        """Return the current position. `members` and `copies` are ignored: Redis replicates asynchronously."""
+        """Accept writes only while one of `members` keeps up. Return the current position."""
+        await self._rely_on(members)
         position = await self.position()
         if position is None:
             raise ResourceFailed("Redis does not respond")
@@ -317,19 +337,19 @@ class Redis(ReplicatedType):
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
-        """Return the position of each replica that is streaming from this primary, by node name."""
-        state, marked = await self._server.state(), self._marked
-        if state is None:
-            raise ResourceFailed("Redis does not respond")
+        """Return the position of each replica that keeps up with this primary, by node name."""
+        with _command_errors_as_failure():
+            offsets, marked = await self._running_loss_limit().followers(), self._marked
         # A replica lacks the newest mark if its acknowledged offset is below the primary's offset at that mark.
         return {
             node: (marked.generation, marked.mark - (offset < marked.offset), offset)
-            for node, offset in state.followers.items()
+            for node, offset in offsets.items()
         }
 
     @override
     async def offline(self) -> None:
         """Stop the server. A primary exits only after its connected replicas have caught up."""
+        await self._end_loss_limit()
         state = await self._server.state() if self._is_primary and self._server.running else None
         if state is not None:
             await self._mark(state)
@@ -341,6 +361,7 @@ class Redis(ReplicatedType):
     @override
     async def terminate(self) -> None:
         """Kill all processes of the server."""
+        await self._end_loss_limit()
         self._is_primary = self._is_standby = False
         self._followed = self._stopped_at = None
         await self._server.kill()

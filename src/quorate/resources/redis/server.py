@@ -53,6 +53,8 @@ FUNCTION_REPLACED_ERROR: Final = "script with write flag"
 WRITE_DATASET_ID_SCRIPT: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
 
 WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
+REFUSING_SETTINGS: Final = {"min-replicas-to-write": "1000000", "min-replicas-max-lag": "1"}
+"""With these settings, Redis answers every write with the error NOREPLICAS."""
 EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT = 3, 4
 PRESTART_SCRIPT: Final = read_script(
     __file__, "prepare", NO_TLS=EXIT_NO_TLS_SUPPORT, FOREIGN_FILES=EXIT_UNRELATED_FILES
@@ -91,6 +93,9 @@ class Server:
         self._known: RedisState | None = None
         """The last state that the running server reported while the cluster's function was intact."""
         self._written_identity = ""
+        self._before_refusal: list[str] = []
+        """The names and values that `REFUSING_SETTINGS` have replaced. Empty while the server accepts writes."""
+        self._limits_lock = asyncio.Lock()
         self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
@@ -140,7 +145,7 @@ class Server:
                 ServerSearchKey("redis", self.settings.data_directory, self.settings.user)
             )
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
-        self._known, self._written_identity = None, ""
+        self._known, self._written_identity, self._before_refusal = None, "", []
         await self._prepare()
         self._credentials = credentials = await self._current_credentials()
         self._certificate = await self._usable_certificate()
@@ -325,12 +330,33 @@ class Server:
         try:
             await self.send(*state.store_command())
         except CommandFailed:
-            limits = (await self.send("CONFIG", "GET", *WRITE_BLOCKING_SETTINGS)).split()
-            await self.send("CONFIG", "SET", *(word for name in WRITE_BLOCKING_SETTINGS for word in (name, "0")))
-            try:
-                await self.send(*state.store_command())
-            finally:
-                await self.send("CONFIG", "SET", *limits)
+            async with self._limits_lock:
+                limits = (await self.send("CONFIG", "GET", *WRITE_BLOCKING_SETTINGS)).split()
+                await self.send("CONFIG", "SET", *(word for name in WRITE_BLOCKING_SETTINGS for word in (name, "0")))
+                try:
+                    await self.send(*state.store_command())
+                finally:
+                    await self.send("CONFIG", "SET", *limits)
+
+    async def offsets(self) -> RedisState:
+        """Return the replication offsets, without the stamp. Safe beside other calls. May raise CommandFailed."""
+        state = parse_state(f"{'0' * 32} 0 0\n{await self.send(*INFO_COMMAND)}")
+        if state is None:
+            raise CommandFailed("INFO lacks the replication offsets")
+        return state
+
+    async def refuse_writes(self, refuses: bool) -> None:
+        """Make the server refuse the writes of clients, or accept them again. May raise CommandFailed."""
+        async with self._limits_lock:
+            if refuses:
+                if not self._before_refusal:
+                    self._context.log("refusing writes, because no replica confirms them", level="warning")
+                    self._before_refusal = (await self.send("CONFIG", "GET", *REFUSING_SETTINGS)).split()
+                await self.send("CONFIG", "SET", *(word for pair in REFUSING_SETTINGS.items() for word in pair))
+            elif self._before_refusal:
+                await self.send("CONFIG", "SET", *self._before_refusal)
+                self._before_refusal = []
+                self._context.log("accepting writes again")
 
     async def kill_script(self) -> None:
         """Kill any long-running client script that makes Redis reply BUSY. As a last resort, restart Redis."""
