@@ -200,8 +200,8 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
 ) -> None:
     responds = False
 
-    async def answer_late(request: PreflightRequest) -> PreflightResult | None:
-        return PreflightResult() if responds and request.is_patient else None  # a busy node misses the short timeout
+    async def answer_late(_request: PreflightRequest) -> PreflightResult | None:
+        return PreflightResult() if responds else None
 
     monkeypatch.setattr(nodes.worlds[1], "check_node", answer_late)
     ways = ways_to_a_machine(nodes, tmp_path)
@@ -215,8 +215,8 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
 def test_properties_are_not_stored_while_a_node_that_is_up_has_not_tried_them(
     nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def too_slow(question: PreflightRequest) -> None:
-        assert question.is_patient or question.name
+    async def too_slow(_question: PreflightRequest) -> None:
+        return None
 
     create(nodes, "postgresql")
     monkeypatch.setattr(nodes.worlds[1], "check_node", too_slow)
@@ -268,14 +268,6 @@ def test_device_of_another_replicated_disk_is_not_taken_for_a_foreign_one(nodes:
 
     assert "choose a free number: minor=1" in create(nodes, *disk, "device=/dev/b", status=2)
     assert "[disk_refused" in create(nodes, *disk, "device=/dev/b", "--set", "minor=1", status=2)
-
-
-def test_busy_node_gets_the_long_timeout_for_every_check(lacking: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def be_busy(request: PreflightRequest) -> PreflightResult | None:
-        return PreflightResult() if request.is_patient else None
-
-    monkeypatch.setattr(lacking.worlds[1], "check_node", be_busy)
-    assert "nodes_not_checked" not in create(lacking, TYPE, *PROGRAM)
 
 
 def test_second_name_of_a_disk_is_refused_by_each_command(

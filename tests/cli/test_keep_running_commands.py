@@ -97,13 +97,6 @@ def test_cluster_that_keeps_running_is_not_asked_for_a_lease(line: CommandLine) 
     assert not lease_choices(line.world.view)
 
 
-@pytest.mark.parametrize("command", [KEEP, PAIR, MAINTAIN, POWER_OFF])
-def test_older_functional_level_refuses_each_feature(line: CommandLine, command: str) -> None:
-    line.do(remove_third_node(line.world))
-    put(line, [(keys.SPEC_CLUSTER, replace(cluster_spec(), functional_level=4)), *devices(1, 2)])
-    assert refusal(line, command) == {"property_needs_level" if command == KEEP else "feature_needs_level"}
-
-
 def test_last_device_of_a_node_stays_and_a_changed_one_needs_a_new_test(pair: CommandLine) -> None:
     assert refusal(pair, "fence delete ipmi-2") == {"last_fence_device"}
     assert "last_fence_device" in refusal(pair, "fence set ipmi-2 --node node1=7")

@@ -8,9 +8,6 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine
 
-from quorate.model import keys
-from quorate.model.base import replace
-
 SET = ("resource", "type", "set", "generic_application")
 
 
@@ -66,8 +63,3 @@ def test_revert_and_a_file_bring_back_the_default_and_the_resources(line: Comman
 )
 def test_wrong_default_is_refused_in_both_ways(line: CommandLine, words: str, code: str) -> None:
     assert code in line.run(*words.split(), status=2)
-
-
-def test_default_is_refused_while_a_node_would_drop_it(line: CommandLine) -> None:
-    line.do(line.world.put((keys.SPEC_CLUSTER, replace(line.world.view.cluster_spec, functional_level=4))))
-    assert "needs functional level 5" in line.run(*SET, "pending_timeout_ms=1min", status=2)

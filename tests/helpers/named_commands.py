@@ -12,7 +12,7 @@ from typing import Final
 
 import click
 
-from quorate.cli.main import main, replace_deprecated_names
+from quorate.cli.main import main
 from quorate.model.problems import Refused
 
 GAP: Final = "GAP"
@@ -47,15 +47,12 @@ def in_console(page: str) -> Iterator[str]:
 
 
 @cache
-def fault_of(line: str, *, is_whole: bool = True, allows_old_names: bool = False) -> str:
-    """Return why these words are refused or deprecated. A command that is not whole may lack arguments."""
+def fault_of(line: str, *, is_whole: bool = True) -> str:
+    """Return why these words are refused. A command that is not whole may lack arguments."""
     shell = shlex.shlex(line, posix=True, punctuation_chars=True)
     shell.whitespace_split = True
     try:
         words = list(itertools.takewhile(lambda word: not re.fullmatch(r"[|&;<>()]+", word), shell))
-        words, replaced = replace_deprecated_names(main, words)
-        if replaced and not allows_old_names:
-            return f"deprecated: {replaced}"
         _parse(main, words, is_whole=is_whole and not {"…", "..."} & {*words})
     except click.ClickException as refusal:
         if line.endswith(GAP) and not fault_of(line.removesuffix(GAP), is_whole=is_whole):

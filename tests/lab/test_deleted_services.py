@@ -47,7 +47,7 @@ def test_neither_the_owner_nor_a_previous_owner_remembers_a_deleted_service() ->
         quorate_output(lab, 1, "resource", "restart", "app/server", "--wait")
         quorate_output(lab, 1, "group", "move", "app", "--to", "node2", "--wait")
         ids = [shown(lab, "group", "show", "app")["id"], shown(lab, "resource", "show", "app/server")["id"]]
-        quorate_output(lab, 1, "resource", "rename", "app/server", "name-of-its-own")
+        quorate_output(lab, 1, "config", "rename", "resource", "app/server", "name-of-its-own")
         ids.append("name-of-its-own")
         assert {"ClusterView.groups", "ResourceHostRunner._instances", "Instance"} <= tables_with(lab, ids)
 

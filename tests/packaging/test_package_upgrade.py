@@ -125,7 +125,7 @@ def status(lab: Lab) -> str:
 
 
 @variant
-def test_package_is_not_installed_while_the_level_is_too_low_or_ssh_is_a_resource(lab: Lab, tmp_path: Path) -> None:
+def test_package_is_not_installed_while_the_level_is_too_low(lab: Lab, tmp_path: Path) -> None:
     package, saved = build_package(tmp_path, "0.4", "--local"), "/var/lib/quorate/replica.json"
     versions = "dpkg-query -W -f '${Status} ${Version} ' quorate; readlink /usr/lib/quorate/current"
     before = execute(lab, 1, versions)
@@ -134,11 +134,6 @@ def test_package_is_not_installed_while_the_level_is_too_low_or_ssh_is_a_resourc
     with pytest.raises(AssertionError, match=f"needs level {MIN_COMPATIBLE_RELEASE}"):
         install(lab, 1, package)
     execute(lab, 1, f"mv {saved}.kept {saved}")
-    drop_in = "/etc/systemd/system/ssh.service.d/~quorate.conf"  # 1.x writes it for the type systemd:ssh
-    execute(lab, 1, f"install -D -m 644 /dev/null {drop_in}")
-    with pytest.raises(AssertionError, match=r"ssh\.service is a resource of the cluster"):
-        install(lab, 1, package)
-    execute(lab, 1, f"rm -f {drop_in}")
     assert execute(lab, 1, versions) == before
 
 

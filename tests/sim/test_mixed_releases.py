@@ -17,20 +17,20 @@ from quorate.control.cluster.properties import upgrade_functional_level
 from quorate.core.membership.versions import functional_level
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO as NEW
-from quorate.model.cluster.versions import SoftwareInfo
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO, SoftwareInfo
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
+NEW: Final = replace(LOCAL_SOFTWARE_INFO, lowest_release=LOCAL_SOFTWARE_INFO.release - 1)
 OLD: Final = replace(NEW, version="previous", release=NEW.release - 1, lowest_release=NEW.release - 2)
 TIMEOUT_S: Final = 30.0
 
 
-def started(seed: int, software: SoftwareInfo) -> Site:
-    """Return a running cluster with the functional level of the previous release."""
+def started(seed: int, software: SoftwareInfo, level: int = OLD.release) -> Site:
+    """Return a running cluster with this software and functional level."""
     site = Site(Options(seed=seed, nodes=3 + seed % 2 * 2, store_delay_s=0.02))
     # A quarantine would keep nodes out for another reason than their release.
-    spec = replace(site.records().cluster_spec, functional_level=OLD.release, quarantine_threshold=0)
+    spec = replace(site.records().cluster_spec, functional_level=level, quarantine_threshold=0)
     site.put(keys.SPEC_CLUSTER, spec)
     for node in site.nodes.values():
         node.service.software = software

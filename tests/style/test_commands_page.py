@@ -1,9 +1,9 @@
-"""The command line stays small, and its reference and the list of old names are current."""
+"""The command line stays small, and its reference is current."""
 
 from __future__ import annotations
 
 from command_tree import COMMANDS, GROUPS
-from pages.commands_page import CHANGELOG, PAGE, changelog, page
+from pages.commands_page import PAGE, page
 
 
 def test_there_are_at_most_150_commands_under_at_most_30_words() -> None:
@@ -14,7 +14,3 @@ def test_there_are_at_most_150_commands_under_at_most_30_words() -> None:
 
 def test_published_reference_of_commands_is_current() -> None:
     assert PAGE.read_text() == page(), "run scripts/command-reference"
-
-
-def test_changelog_lists_all_old_names() -> None:
-    assert CHANGELOG.read_text() == changelog(), "run scripts/command-reference"

@@ -77,12 +77,10 @@ def in_template(text: str) -> Iterator[Named]:
 def test_command_line_accepts_every_command(
     files: str, commands_in: Callable[[str], Iterator[Named]], minimum: int
 ) -> None:
-    named = [(path.relative_to(ROOT), *one) for path in ROOT.glob(files) for one in commands_in(path.read_text())]
+    paths = (path for path in ROOT.glob(files) if path.name != "CHANGELOG.md")  # it names commands that have gone
+    named = [(path.relative_to(ROOT), *one) for path in paths for one in commands_in(path.read_text())]
     assert len(named) >= minimum, "the search misses commands"
-    faults = [
-        (path, words, fault_of(words, is_whole=is_whole, allows_old_names=path.name == "CHANGELOG.md"))
-        for path, words, is_whole in named
-    ]
+    faults = [(path, words, fault_of(words, is_whole=is_whole)) for path, words, is_whole in named]
     assert [f"{path}: quorate {words}: {fault}" for path, words, fault in faults if fault] == []
 
 

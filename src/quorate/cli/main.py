@@ -14,10 +14,9 @@ import click
 from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.failures import classify_exception
 from quorate.cli.loading import load_command, prepare_command
-from quorate.cli.session import Session, print_problem
+from quorate.cli.session import Session
 from quorate.cli.terminal import echo, replace_unencodable_characters
-from quorate.model.old_names import COMMANDS, OPTIONS
-from quorate.model.problems import Refused, error, warning
+from quorate.model.problems import Refused, error
 
 HELP_SECTIONS = {
     "Every day": {
@@ -76,9 +75,6 @@ class LazyRootGroup(click.Group):
         replace_unencodable_characters()
         try:
             _reject_undecodable_arguments(own)
-            words, replaced = replace_deprecated_names(self, words)
-            if replaced:
-                _warn_of_old_names(replaced)
             status = super().main(words, *more, **{**extra, "standalone_mode": False})
         except click.exceptions.NoArgsIsHelpError as help_text:
             for line in help_text.format_message().splitlines():
@@ -119,10 +115,6 @@ class LazyRootGroup(click.Group):
             formatter.write_dl([(f"{heading}:", ", ".join(nouns)) for heading, nouns in BRIEF_HELP_SECTIONS.items()])
 
 
-def _warn_of_old_names(replaced: dict[str, str]) -> None:
-    print_problem(warning("name_deprecated", old=" ".join(replaced), new=" ".join(replaced.values())))
-
-
 def _reject_undecodable_arguments(words: Sequence[str]) -> None:
     if any("\ud800" <= c <= "\udfff" for word in words for c in word):
         raise Refused([error("argument_undecodable")])
@@ -146,24 +138,3 @@ def main() -> None:
 
 
 prepare_command(main)
-
-
-def replace_deprecated_names(root: click.Command, given: Sequence[str]) -> tuple[list[str], dict[str, str]]:
-    """Replace command and option names of Quorate 1.x. Return the new arguments and an old-to-new map."""
-    words, replaced = list(given), dict[str, str]()
-    if matches := [old for old in COMMANDS if words[: len(old.split())] == old.split()]:
-        old = max(matches, key=len)
-        words[: len(old.split())] = COMMANDS[old].split()
-        replaced[f"quorate {old}"] = f"quorate {COMMANDS[old]}"
-    command, at = root, 0
-    while isinstance(command, click.Group) and at < len(words):
-        command, at = command.get_command(click.Context(command), words[at]) or click.Command(None), at + 1
-    options = {name: one for one in command.params if isinstance(one, click.Option) for name in one.opts}
-    while at < len(words) and words[at] != "--":
-        name, equals, value = words[at].partition("=")
-        if OPTIONS.get(name) in options:
-            replaced[name] = name = OPTIONS[name]
-            words[at] = name + equals + value
-        has_value = name in options and not options[name].is_flag and not equals
-        at += 2 if has_value else 1  # a value is never translated, even if it looks like an option
-    return words, replaced

@@ -11,7 +11,6 @@ from typing import Any, override
 import click
 
 from quorate.cli.loading import load_command
-from quorate.model.old_names import OPTIONS
 
 
 class PropertyCommand(click.Command):
@@ -44,7 +43,6 @@ def _option_for(word: str, options: set[str]) -> tuple[str, ...]:
     if separator and "--set" in options:
         return "--set", word
     own = f"--{name.replace('_', '-')}"
-    own = OPTIONS.get(own, own)
     return (own, value) if separator and own in options else ()
 
 

@@ -10,7 +10,6 @@ import click
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.session import Session
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common_property
-from quorate.model.old_names import current_property_name
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
 from quorate.schema import api
@@ -53,7 +52,7 @@ def make_type_property_lookup(session: Session, type_name: str) -> Callable[[str
         for name in (one.reference_alias, one.name)
     }
     known.pop("", None)
-    return lambda name: known.get(name.casefold()) or known.get(current_property_name(f"type {shown.name}", name))
+    return lambda name: known.get(name.casefold())
 
 
 def make_resource_property_lookup(session: Session, name: str) -> Callable[[str], PropertyDefinition | None]:

@@ -59,7 +59,7 @@ class RollingUpgrade:
         self._connection, self._options, self._say = connection, options, options.say
         self._drains = options.then in {"restart", "reboot"}
         self._progress = UpdateProgress(remaining=())
-        self._token: str | None = ""
+        self._token = ""
         """The token of the last recorded step. Empty before the first one. None if the cluster cannot record steps."""
         self._has_begun = False
 
@@ -105,20 +105,13 @@ class RollingUpgrade:
         )
 
     async def _save(self, progress: UpdateProgress) -> None:
-        if self._token is not None:
-            token = os.urandom(8).hex()
-            progress = replace(progress, client_host=socket.gethostname(), client_pid=os.getpid())
-            body = UpdateProgressRequest(
-                digest=self._options.digest, previous_token=self._token, token=token, progress=progress
-            )
-            try:
-                await send_change(self._connection, api.RECORD_UPDATE_PROGRESS(body=body))
-                self._token = token
-            except Refused as refused:
-                if refused.problems[0].code != "route_unknown":
-                    raise
-                self._say("a node with Quorate 1.x cannot record the progress, so a second run would start over")
-                self._token = None
+        token = os.urandom(8).hex()
+        progress = replace(progress, client_host=socket.gethostname(), client_pid=os.getpid())
+        body = UpdateProgressRequest(
+            digest=self._options.digest, previous_token=self._token, token=token, progress=progress
+        )
+        await send_change(self._connection, api.RECORD_UPDATE_PROGRESS(body=body))
+        self._token = token
         self._progress, self._has_begun = progress, True
 
     async def _next_node(self) -> None:
@@ -186,7 +179,7 @@ class RollingUpgrade:
         return node.state in RUNNING_STATES and not self._has_restarted(node)
 
     def _has_restarted(self, node: NodeView) -> bool:
-        """A restart of Quorate, which an update can cause, is no reboot. A node of 1.x shows no boot id."""
+        """A restart of Quorate, which an update can cause, is no reboot."""
         has_same_boot = bool(node.boot_id) and node.boot_id == self._progress.boot_id
         return node.state in RUNNING_STATES and node.incarnation != self._progress.incarnation and not has_same_boot
 
@@ -265,8 +258,6 @@ class RollingUpgrade:
                     raise _stopped(name, _not_online(away), began_s)
 
     async def _readiness_faults(self, group: str, name: str) -> list[str]:
-        if self._token is None:
-            return []  # a node of 1.x knows no readiness
         nodes = (await self._connection.send(api.SHOW_READINESS(group))).nodes
         findings = (one for node in nodes if node.node == name for one in node.findings)
         return [f"{group}: {one.what}" for one in findings if one.result == "failed" or one.code == "past_failure"]

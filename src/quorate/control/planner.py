@@ -37,7 +37,6 @@ from quorate.model.problems import (
     Refused,
     Severity,
     build_capped_problems,
-    deprecation_warnings,
     error,
     has_errors,
     quote_name,
@@ -359,7 +358,7 @@ def with_properties[S: Value](
     """Return the record with these properties set. None resets one. Add the invalid ones to `problems`."""
     kind = kind_of(spec)
     values, faults = parse_common_properties(kind.schema, given, where)
-    problems += (*faults, *deprecation_warnings(kind.noun, given, where))
+    problems += faults
     stored = {one.name for one in kind.properties}
     return with_fields(spec, to_record_fields(kind.schema, {n: v for n, v in values.items() if n in stored}))
 

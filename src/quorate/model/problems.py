@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, override
 
 from quorate.model.base import Value
-from quorate.model.old_names import current_property_name
 from quorate.model.text.formatting import pluralize
 
 MAX_REPORTED_PROBLEMS: Final = 10
@@ -154,14 +153,3 @@ def collect_refusal(problems: list[Problem]) -> Iterator[None]:
         yield
     except Refused as refused:
         problems += refused.problems
-
-
-def deprecation_warnings(owner: str, keys: Iterable[str], where: str = "properties") -> tuple[Problem, ...]:
-    """Return a warning for each deprecated property name in `keys`.
-
-    `owner` is the kind of object that has the properties, such as `group` (see `old_names.PROPERTIES`).
-    """
-    names = ((key, current_property_name(owner, key)) for key in keys)
-    return tuple(
-        warning("name_deprecated", where=f"{where}.{old}", old=old, new=new) for old, new in names if old != new
-    )

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorate.model.base import replace
-from quorate.model.old_names import current_property_name
 from quorate.model.problems import Refused, error
 from quorate.model.resources.properties import PropertyValue
 from quorate.output.service_templates import (
@@ -99,10 +98,9 @@ def with_values(resources: Resources, properties: Values, common: Values, secret
         with_token = replace(cloud, properties=cloud.properties | {"token": own.pop("token")})
         resources = tuple(with_token if one is cloud else one for one in resources)
     private = {**properties, **own}
-    given = {current_property_name(f"type {main.type}", key) for key in private}
     changed = replace(
         main,
-        properties={key: one for key, one in main.properties.items() if key not in given} | private,
+        properties={**main.properties, **private},
         common={**main.common, **common},
         secrets=tuple(own),
     )

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.model.old_names import with_stored_names
 from quorate.model.problems import error
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
@@ -71,6 +70,5 @@ class ProgramApi:
             "assignment": instance.token,
             "lease_valid": self._lease_is_valid(),
             "stopping": instance.reports.stopping,
-            # Programs that were written for 1.x read the old names.
-            "properties": {**with_stored_names(instance.spec.type_name, instance.properties), **instance.properties},
+            "properties": dict(instance.properties),
         }

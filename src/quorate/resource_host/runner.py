@@ -367,7 +367,7 @@ class ResourceHostRunner:
             opening.add_done_callback(lambda _: self._close(command))
             return
         instance = self._instances.pop(command.resource_id, None)
-        if is_gone := command.is_gone or command.deleted:  # a daemon of 1.x sends only `deleted`
+        if is_gone := command.is_gone:
             self._highest_tokens.pop(command.resource_id, None)
 
         async def close(instance: Instance) -> None:

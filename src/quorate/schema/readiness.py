@@ -33,7 +33,7 @@ class NodeReadinessView(Value, frozen=True, kw_only=True):
     node: str
     """The name of the node."""
     state: ReadinessState
-    """`unknown`: the node is down, runs Quorate 1.x, has not finished its check, or the group has failed there.
+    """`unknown`: the node is down, has not finished its check, or the group has failed there.
 
     Placement treats such a node as ready."""
     findings: tuple[FindingView, ...] = ()

@@ -335,7 +335,7 @@ class Console:
         content = node_page(summary, node, found, interfaces, devices, changes)
         graphs = tuple[LoadGraph, ...]()
         if node.state not in ABSENT_NODE_STATES:
-            with contextlib.suppress(RequestFailed):  # the node runs 1.x, or has just failed
+            with contextlib.suppress(RequestFailed):  # the node has just failed
                 graphs = load_graphs(
                     await response_or_none(self._daemon.read(session, api.SHOW_NODE_LOAD(name))) or NodeLoad()
                 )

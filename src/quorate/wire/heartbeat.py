@@ -92,7 +92,7 @@ def _encode_tail(message: Message, seen_log: RaftLogPosition | None, bits: int) 
                 message.service_age_ms,
                 message.boot_id,
                 message.log,
-                *([message.pair_signal] if message.pair_signal else []),  # 1.x would drop a longer datagram
+                *([message.pair_signal] if message.pair_signal else []),
             ]
         case Acknowledgement():
             body += ["a", message.to.node, message.to.incarnation]

@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 import msgspec
 
 from quorate.model.base import DECODING_ERRORS, set_frozen_field
-from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.health_check import HealthCheckResult
 from quorate.model.resources.replication import EMPTY_REPLICA_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.model.resources.workload import ProcessObservation
 from quorate.model.security.secret import Secret
+from quorate.model.stored_names import with_current_names, with_stored_names
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 if TYPE_CHECKING:
@@ -161,7 +161,7 @@ class Open(_Message, frozen=True, tag="open"):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the type-specific properties, with names from older releases translated to the current names."""
+        """Return the type-specific properties under the names that users see."""
         return with_current_names(self.type_name, self.stored_properties)
 
 
@@ -329,7 +329,7 @@ class StateReport(_Message, frozen=True, tag="state"):
     waits_for_network: bool = False
     """True while the resource is online, but one of its addresses waits for its interface."""
     is_transient: bool = False
-    """True for `FailureKind.TRANSIENT`. `failure` is then GENERAL, because a 1.0 daemon rejects other values."""
+    """True for `FailureKind.TRANSIENT`. `failure` is then GENERAL, which is how version 2.0 sends and reads it."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
     processes: ProcessObservation | None = None

@@ -31,7 +31,7 @@ _WORDS = struct.Struct("<7Q")
 _SLOT_OFFSETS: Final = (64, 128)
 _GRANTED = struct.Struct("<d")
 _GRANTED_AT: Final = slice(_HEADER.size, _HEADER.size + _GRANTED.size)
-"""The end of the real lease of a node that keeps running. It is outside the slots, which hosts of 1.x must read."""
+"""The end of the real lease of a node that keeps running. It is outside the slots, which older hosts must read."""
 _SALT: Final = 0x51554F5241544531  # an all-zero slot must not look valid
 
 

@@ -71,7 +71,7 @@ class NetworkPathsReport:
     duplicate_nodes: tuple[int, ...] = ()
     """Node numbers that two machines both claim."""
     stalled_services: tuple[int, ...] = ()
-    """Nodes whose daemons have stalled. Not in `SentinelReport`, where a daemon of 1.x would reject it."""
+    """Nodes whose daemons have stalled. Not in `SentinelReport`, where an older daemon would reject it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,7 +230,7 @@ class ChannelProtocolError(Exception):
     """Raised if the peer violates the protocol. The connection must be closed."""
 
 
-_TAGS_OF_1_X: Final[dict[type, str]] = {
+_TAGS: Final[dict[type, str]] = {
     SentinelDesiredState: "Order",
     SentinelReport: "Report",
     RenewLease: "Renewal",
@@ -247,15 +247,15 @@ _TAGS_OF_1_X: Final[dict[type, str]] = {
     DaemonExiting: "ServiceEnds",
     ProcessListReport: "Processes",
 }
-_FIELDS_AFTER_1_X: Final = frozenset(
+_OPTIONAL_FIELDS: Final = frozenset(
     {"keeps_running", "peers_kept_running", "pair_signals", "links_due_at", "expiry_reports"}
 )
-"""These fields are sent only if they are set, because a process of 1.x rejects them."""
+"""These fields are sent only if they are set. Add new fields here, because an older process rejects them."""
 
 
 def message_tag(kind: type) -> str:
     """Return the tag of a message class on the wire. Tags never change, because an upgrade connects two releases."""
-    return _TAGS_OF_1_X.get(kind, kind.__name__)
+    return _TAGS.get(kind, kind.__name__)
 
 
 def encode(message: ToSentinel | ToDaemon) -> bytes:
@@ -273,7 +273,7 @@ def _fields(part: _Frozen) -> dict[str, object]:
     `dataclasses.asdict` is not used, because its deep copies took a fifth of this process's CPU time.
     """
     fields = {
-        name: getattr(part, name) for name in part.__slots__ if name not in _FIELDS_AFTER_1_X or getattr(part, name)
+        name: getattr(part, name) for name in part.__slots__ if name not in _OPTIONAL_FIELDS or getattr(part, name)
     }
     if isinstance(part, SentinelReport):
         fields["heard"] = [*map(_text_of_heard, part.heard)]
@@ -302,7 +302,7 @@ def decode(line: bytes) -> ToSentinel | ToDaemon:
         tag, raw = json.loads(line)
         if (kind := _KINDS.get(tag)) is None:
             raise ChannelProtocolError(f"unknown message {tag!r}")
-        if kind in _EXACT and (set(raw) ^ set(kind.__slots__)) - _FIELDS_AFTER_1_X:
+        if kind in _EXACT and (set(raw) ^ set(kind.__slots__)) - _OPTIONAL_FIELDS:
             raise ChannelProtocolError(f"the message {tag!r} has the fields of another release")
         if kind is SentinelReport:
             for report in (raw, *dict(raw).get("expiry_reports", ())):

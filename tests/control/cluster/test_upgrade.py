@@ -14,7 +14,7 @@ from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.queries.objects import show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.versions import functional_level_problems
+from quorate.core.membership.versions import PROPERTY_FUNCTIONAL_LEVELS
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.enrolment import EnrolmentRequest
@@ -137,7 +137,8 @@ async def test_machine_can_join_only_with_compatible_software(world: NodeInMemor
         assert 4 not in world.view.nodes
 
 
-async def test_property_that_version_1_0_does_not_know_needs_the_next_level(world: NodeInMemory) -> None:
+async def test_new_property_needs_the_next_level(world: NodeInMemory, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(PROPERTY_FUNCTIONAL_LEVELS, ("alert receiver", "alive_every_s"), 4)
     monitor = NewAlertReceiver(
         name="m", properties={"mode": "webhook", "target": "http://127.0.0.1:9/", "alive_every_s": 60}
     )
@@ -148,8 +149,3 @@ async def test_property_that_version_1_0_does_not_know_needs_the_next_level(worl
     await upgrade(world)
     await run(world, lambda view, made: create_receiver(view, monitor, made))
     assert "alerts_only_heartbeats" in {one.code for one in cluster_status(world).problems}
-
-
-async def test_property_that_postgresql_had_in_version_1_0_needs_no_level(world: NodeInMemory) -> None:
-    kinds = ("postgresql", "file_system", "replicated_disk")
-    assert [len(functional_level_problems(world.view, kind, ["disk_timeout_ms"])) for kind in kinds] == [0, 1, 1]

@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine, command_line
 from in_memory.commands_run import run
-from in_memory.node_in_memory import cluster_spec
 
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.nodes.join import JoinResult, enroll_node
@@ -109,12 +108,10 @@ def test_place_is_kept_for_the_name_and_the_status_says_how_to_fill_it(line: Com
 
 def test_all_obstacles_are_listed_and_nothing_changes(line: CommandLine) -> None:
     down = MemberRecord(node=2, state="down", incarnation="2.a")
-    line.do(
-        line.world.put((keys.member_key(2), down), (keys.SPEC_CLUSTER, replace(cluster_spec(), functional_level=4)))
-    )
+    line.do(line.world.put((keys.member_key(2), down)))
     revision = line.world.engine.engine.revision
     said = line.run("node", "replace", "node3", "--confirm-off", status=2)
-    assert all(code in said for code in ("replaced_node_runs", "store_would_lose_majority", "property_needs_level"))
+    assert all(code in said for code in ("replaced_node_runs", "store_would_lose_majority"))
     assert line.world.engine.engine.revision == revision
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.forced_epoch import LEGACY_FORCED_EPOCH_INCREMENT, was_quorum_forced_since
+from quorate.core.authority.forced_epoch import forced_epoch, was_quorum_forced_since
 from quorate.core.authority.messages import Peer, PeerObservation
 
-FORCED = PeerObservation(Peer(1, "1.a"), epoch=7 + LEGACY_FORCED_EPOCH_INCREMENT, up=True, acting=True, silent=False)
+FORCED = PeerObservation(Peer(1, "1.a"), epoch=forced_epoch(7, 5000.0) + 3, up=True, acting=True, silent=False)
 
 
 def test_cache_is_abandoned_also_if_the_lost_nodes_have_changed_their_coordinator() -> None:

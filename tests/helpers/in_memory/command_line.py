@@ -34,7 +34,6 @@ class CommandLine:
         self.printed.append(result.output)
         if result.exception is not None and not isinstance(result.exception, SystemExit):
             raise result.exception
-        assert "[name_deprecated]" not in result.stderr, result.stderr
         assert result.exit_code == status, result.output
         return result.output if status else result.stdout
 

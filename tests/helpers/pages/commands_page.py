@@ -1,4 +1,4 @@
-"""Generates docs/reference/commands.md from the help texts, and the table of old names in CHANGELOG.md."""
+"""Generates docs/reference/commands.md from the help texts."""
 
 from __future__ import annotations
 
@@ -14,12 +14,9 @@ import click
 from command_tree import COMMANDS, GROUPS
 
 from quorate.cli.main import COMMAND_NAMES
-from quorate.model import old_names
 
 ROOT: Final = Path(__file__).parents[3]
 PAGE: Final = ROOT / "docs/reference/commands.md"
-CHANGELOG: Final = ROOT / "CHANGELOG.md"
-_OLD_NAMES: Final = re.compile(r"^\| Old name \| New name \|\n(?:\|.*\n)*", re.MULTILINE)
 _COMMON: Final = [one for one in COMMANDS["node pause"].params if isinstance(one, click.Option)]
 _INTRODUCTION: Final = """# Command reference
 
@@ -37,19 +34,6 @@ def page() -> str:
     for path in COMMANDS:
         parts += _section(path) if path else ()
     return "\n\n".join(parts) + "\n"
-
-
-def changelog() -> str:
-    """Return CHANGELOG.md with the current table of old names."""
-    names = {f"quorate {old}": f"quorate {new}" for old, new in old_names.COMMANDS.items()} | old_names.OPTIONS
-    rows = [f"| `{old}` | `{new}` |\n" for old, new in names.items()]
-    for owner, properties in old_names.PROPERTIES.items():
-        rows += (f"| `{old}` (property of {owner}) | `{new}` |\n" for old, new in properties.items())
-    rows += (f"| `{old}` (kind of alert) | `{new}` |\n" for old, new in old_names.ALERT_KINDS.items())
-    table = "| Old name | New name |\n|---|---|\n" + "".join(rows)
-    text, count = _OLD_NAMES.subn(table, CHANGELOG.read_text())
-    assert count == 1, "CHANGELOG.md needs exactly one table of old names"
-    return text
 
 
 def _section(path: str) -> Iterator[str]:
@@ -86,8 +70,7 @@ def _markdown(text: str) -> str:
 
 
 if __name__ == "__main__":
-    for target, current in ((PAGE, page()), (CHANGELOG, changelog())):
-        if "--check" not in sys.argv[1:]:
-            target.write_text(current)
-        elif target.read_text() != current:
-            sys.exit(f"{target.name} is not current; run scripts/command-reference")
+    if "--check" not in sys.argv[1:]:
+        PAGE.write_text(page())
+    elif PAGE.read_text() != page():
+        sys.exit(f"{PAGE.name} is not current; run scripts/command-reference")

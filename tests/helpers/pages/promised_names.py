@@ -1,6 +1,7 @@
 """Lists the names on which scripts, programs and files of users may rely (docs/reference/compatibility.md).
 
-`scripts/promise-names` adds the present names to the list. It never removes one.
+`scripts/promise-names` adds the present names to the list. It never removes one: after a deliberate break, delete the
+name by hand, and write the upgrade step into CHANGELOG.md.
 """
 
 from __future__ import annotations
@@ -23,12 +24,11 @@ from pages.type_reference_page import PAGE
 from quorate import client, model, node, resource_host, resources, wire
 from quorate.api.openapi.document import build_openapi_document
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.main import main, replace_deprecated_names
+from quorate.cli.main import main
 from quorate.core.authority.messages import InDoubtTransaction
 from quorate.core.authority.timings import Timings
 from quorate.model.base import LocalValue, MutableState, Value
 from quorate.model.common_properties import PROPERTY_SCHEMAS
-from quorate.model.old_names import current_property_name
 from quorate.node.config.settings import Settings
 from quorate.node.sentinel.hand_over import ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
@@ -54,35 +54,6 @@ def current() -> Names:
     """Return the names that the product has now."""
     places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring(), *_encodings())
     return {place: set(names) for place, names in places}
-
-
-def renamed(before: Names) -> Names:
-    """Return the promised names with the current name of each command, option and property.
-
-    `model/old_names.py` has both.
-    """
-    found: Names = {}
-    for place, names in before.items():
-        if not place.startswith("quorate "):
-            owner = place.replace("alert_receiver", "alert receiver")
-            found[place] = {current_property_name(owner.removeprefix("properties of a "), name) for name in names}
-            continue
-        _, path = leaf_of(replace_deprecated_names(main, place.split()[1:])[0])
-        options = {replace_deprecated_names(main, [*path, name])[0][-1] for name in names}
-        found.setdefault(" ".join(("quorate", *path)), set()).update(options)
-    return found
-
-
-def leaf_of(words: list[str]) -> tuple[click.Command, list[str]]:
-    """Return the command that these arguments run, and its words."""
-    command: click.Command = main
-    path = list[str]()
-    for word in words:
-        if isinstance(command, click.Group):
-            below = command.get_command(click.Context(command), word)
-            assert below is not None, words
-            command, path = below, [*path, word]
-    return command, path
 
 
 def broken(before: Names, now: Names) -> list[str]:

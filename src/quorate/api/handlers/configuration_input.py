@@ -8,10 +8,8 @@ from typing import Any, Final, get_args, get_type_hints
 from quorate.api.inputs import parse_fields
 from quorate.model.base import Value, replace
 from quorate.model.kinds import KINDS
-from quorate.model.old_names import current_property_name
-from quorate.model.problems import Problem, Refused, deprecation_warnings, error, quote_name
+from quorate.model.problems import Problem, Refused, error, quote_name
 from quorate.schema.configuration import (
-    AlertReceiverEntry,
     Configuration,
     FaultDomainEntry,
     FenceDeviceEntry,
@@ -21,7 +19,6 @@ from quorate.schema.configuration import (
 )
 from quorate.wire.configuration_file import ParsedConfigurationFile, parse_configuration_file
 
-_OWNERS: Final[dict[type[Value], str]] = {GroupEntry: "group", AlertReceiverEntry: "alert receiver"}
 _ENTRIES: Final = {
     kind.section: get_args(get_type_hints(Configuration)[kind.section])[1] for kind in KINDS if kind.section
 }
@@ -48,9 +45,7 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
         **{name: reader.entries(entry, data.get(name), name) for name, entry in _ENTRIES.items() if name != "groups"},
         "groups": groups,
         "fault_domains": reader.entries(FaultDomainEntry, data.get("fault_domains"), "fault_domains"),
-        "cluster": reader.with_current_names(
-            "cluster", reader.settings(data.get("cluster") or {}, "cluster"), "cluster"
-        ),
+        "cluster": reader.settings(data.get("cluster") or {}, "cluster"),
         **{
             section: {
                 name: reader.settings(entry, path) for name, entry, path in reader.maps(data.get(section), section)
@@ -62,23 +57,12 @@ def read_configuration(text: str) -> tuple[Configuration, ParsedConfigurationFil
     labeled = Configuration(managed_by=str(data.get("managed_by") or ""))  # keep the label despite unknown sections
     made = replace(reader.entry(Configuration, rest, "") or labeled, **sections)
     content.problems += reader.problems
-    content.warnings += reader.warnings
     return made, content
 
 
 class _Reader:
     def __init__(self) -> None:
         self.problems: list[Problem] = []
-        self.warnings: list[Problem] = []
-
-    def with_current_names(self, owner: str, values: Mapping[str, Any], path: str) -> dict[str, Any]:
-        """Replace deprecated property names, with a warning for each."""
-        self.warnings += deprecation_warnings(owner, values, path)
-        names = {key: current_property_name(owner, key) for key in values}
-        for key, name in names.items():
-            if key != name and name in values:
-                self.problems.append(error("property_given_twice", where=f"{path}.{key}", property=name))
-        return {name: values[key] for key, name in names.items()}
 
     def maps(self, section: object, path: str) -> list[tuple[str, dict[str, Any], str]]:
         """Return (name, settings, path) for each object in a section of the configuration file."""
@@ -103,7 +87,7 @@ class _Reader:
 
         If the type `kind` has a `settings` field, all unknown keys are collected in that field.
         """
-        fields = entry = self.with_current_names(_OWNERS.get(kind, ""), entry, path)
+        fields = dict(entry)
         if "settings" in kind.__struct_fields__:
             own = set(kind.__struct_fields__) - {"settings"}
             fields = {name: value for name, value in entry.items() if name in own}
@@ -113,8 +97,7 @@ class _Reader:
         if isinstance(names := fields.get("depends_on"), list):  # YAML reads `[address, disk]` as a list
             fields["depends_on"] = " and ".join(f"[{name}]" for name in names)
         if isinstance(fields.get("properties"), dict):
-            owner, place = f"type {str(fields.get('type')).casefold().replace(' ', '_')}", f"{path}.properties"
-            fields["properties"] = self.with_current_names(owner, self.settings(fields["properties"], place), place)
+            fields["properties"] = self.settings(fields["properties"], f"{path}.properties")
         try:
             return parse_fields({name: value for name, value in fields.items() if value is not None}, kind)
         except Refused as refused:

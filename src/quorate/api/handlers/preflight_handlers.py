@@ -106,7 +106,7 @@ async def _query_nodes(
     context = call.context
 
     async def query(node: NodeSpec) -> PreflightResult | None:
-        own = replace(preflight, is_patient=True, stored_properties=effective_values(preflight.properties, node.name))
+        own = replace(preflight, stored_properties=effective_values(preflight.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
         return await call.query_node(

@@ -6,7 +6,6 @@ from typing import Unpack
 
 from quorate.client.changes import Options, Pending, Properties, Subject
 from quorate.client.modes import Mode, method
-from quorate.model.problems import Refused
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange, RenameRequest
 from quorate.schema.fencing import (
@@ -125,13 +124,7 @@ class FenceDevices[M: Mode](Subject[M]):
 
         With `accept`, a device that passes counts again for the nodes that have got a new machine.
         """
-        try:
-            if accept:
-                return await self._connection.send(api.ACCEPT_FENCE_DEVICE(name))
-        except Refused as refused:
-            if refused.problems[0].code != "route_unknown":  # a node of 1.x responds
-                raise
-        return await self._connection.send(api.TEST_FENCE_DEVICE(name))
+        return await self._connection.send(api.ACCEPT_FENCE_DEVICE(name) if accept else api.TEST_FENCE_DEVICE(name))
 
     @method
     async def delete(self, name: str, **options: Unpack[Options]) -> Pending[M]:

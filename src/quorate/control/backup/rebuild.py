@@ -6,11 +6,9 @@ During the hold, no node takes a group (`core.placement.state`), and no alert or
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
 
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
-from quorate.core.membership.versions import functional_level
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -19,9 +17,6 @@ from quorate.model.kinds import key_of
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.text.formatting import join_names
-
-REBUILD_LEVEL: Final = 5
-"""A coordinator of an earlier release would ignore the hold."""
 
 
 def hold_for(old_nodes: Iterable[NodeSpec]) -> RebuildHold:
@@ -32,10 +27,7 @@ def hold_for(old_nodes: Iterable[NodeSpec]) -> RebuildHold:
 def not_new_problems(view: ClusterView) -> list[Problem]:
     """Return an error unless the cluster is new, or its rebuild is still on hold. A hold stops nothing that runs."""
     is_used = bool(view.stored_groups or view.fence_devices or view.alert_receivers)
-    problems = [error("rebuild_needs_new_cluster", where="cluster")] if is_used and view.rebuild_hold is None else []
-    if functional_level(view) < REBUILD_LEVEL:
-        problems.append(error("property_needs_level", where="cluster", property="--rebuild", level=REBUILD_LEVEL))
-    return problems
+    return [error("rebuild_needs_new_cluster", where="cluster")] if is_used and view.rebuild_hold is None else []
 
 
 def begin_rebuild(view: ClusterView, hold: RebuildHold, change_context: ChangeContext) -> Transaction[ChangeResult]:

@@ -17,7 +17,7 @@ from quorate.control.planner import with_properties
 from quorate.control.rules.base import changed_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model import keys
+from quorate.model import keys, stored_names
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import Value, field_types_and_defaults, replace, with_fields
 from quorate.model.cluster.fencing import FenceDevice
@@ -198,6 +198,9 @@ def _corrected(
     name = entry if field in {"properties", "common"} else path
     if isinstance(spec, ResourceSpec) and field == "properties":
         manifest, own = types.find(spec.type), override_property_name(entry)
+        if manifest and own in stored_names.PROPERTIES.get(spec.type, ()):  # the record would take it for its own
+            problems.append(unknown_value_error("property", own, (one.name for one in manifest.properties), path))
+            return spec
         value = value_from_text(definition := manifest.find(own) if manifest else None, text)
         given = {
             next(iter(with_node_numbers(view, {entry: None})), entry): parse_property_value(definition, value)

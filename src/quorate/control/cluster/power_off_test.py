@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.lookup import find_node, find_object, find_or_refuse
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, are_votes_settled
-from quorate.control.rules.keep_running import level_problems
 from quorate.core.fencing.targets import (
     active_power_off_test,
     configured_levels,
@@ -38,7 +37,7 @@ def request_power_off_test(
     """Request the power-off test of a device, together with the other devices of its level."""
     device, node = find_object(view, FENCE_DEVICE, name), find_or_refuse(find_node, view, request.node)
     level = next((level for level in configured_levels(view, node.node) if device in level), ())
-    problems = [*level_problems(view, "a power-off test"), *_obstacles(view, node, change_context.at_s)]
+    problems = list(_obstacles(view, node, change_context.at_s))
     if str(node.node) not in device.plugs:
         problems.append(error("fence_device_lacks_node", where="node", device=device.name, node=node.name))
     elif not level:

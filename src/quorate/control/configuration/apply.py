@@ -32,11 +32,9 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.history.changes import FieldChange, JsonObject, ObjectChange
 from quorate.model.kinds import CLUSTER, GROUP, KINDS_BY_NAME
-from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.text.formatting import humanize_identifier
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
@@ -186,8 +184,9 @@ def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[O
 def _shorten_diff(change: ObjectChange, after: JsonObject) -> ObjectChange:
     if change.action == "changed":
         return change
-    shown = after.keys() - {"id", "name", *KINDS_BY_NAME[change.kind].derived}
-    shown |= {current_property_name(humanize_identifier(change.kind), name) for name in shown}
+    kind = KINDS_BY_NAME[change.kind]
+    names = zip(kind.spec.__struct_fields__, kind.spec.__struct_encode_fields__, strict=True)
+    shown = {*after, *(name for name, stored in names if stored in after)} - {"id", "name", *kind.derived}
     return replace(change, fields=tuple(one for one in change.fields if one.field.partition(".")[0] in shown))
 
 

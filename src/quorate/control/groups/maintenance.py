@@ -13,7 +13,6 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
 from quorate.control.local_time import format_local_time
-from quorate.control.rules.keep_running import level_problems
 from quorate.core.failover.maintenance import (
     find_maintenance,
     is_keep_running_maintenance,
@@ -71,7 +70,6 @@ def set_cluster_maintenance(
 ) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of the whole cluster."""
     problems, known = validate_maintenance_request(request, change_context), view.cluster_intent
-    problems += level_problems(view, "--keep-running") if request.keep_running else []
     # An extension without the option must not let the nodes be fenced in the middle of the work.
     keep_running = request.on and (request.keep_running or is_keep_running_maintenance(view, change_context.at_s))
     if problems or view.cluster is None:

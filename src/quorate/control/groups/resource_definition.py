@@ -29,7 +29,7 @@ from quorate.model.common_properties import (
     to_record_fields,
 )
 from quorate.model.common_properties.type_defaults import timeouts_set_for
-from quorate.model.problems import Problem, Refused, deprecation_warnings, error, has_errors, warning
+from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.resources.node_overrides import (
     OVERRIDE_SEPARATOR,
     override_property_name,
@@ -197,7 +197,6 @@ def _with_type_properties(
     if refusals := _non_secret_property_problems(manifest, request.secrets):
         problems += refusals
         return spec
-    problems += deprecation_warnings(f"type {manifest.name}", given)
     # A secret can be removed even if a newer version of the type no longer has this property.
     removed = {name: None for name, value in given.items() if value is None and name in spec.secrets}
     secrets = {n: v if v not in ("", []) else None for n, v in {**removed, **secret_values(manifest, given)}.items()}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Final
 
 from quorate.control.cluster.certificate import custom_key_warnings
 from quorate.control.cluster.properties import cluster_record
@@ -23,9 +22,6 @@ from quorate.model.kinds import key_of
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import unchanged_guard
 from quorate.schema.nodes import ReplaceRequest
-
-REPLACEMENT_LEVEL: Final = 5
-"""A coordinator of an older release would evict the node without a successor."""
 
 
 def replace_node(
@@ -71,8 +67,6 @@ def _obstacles(
     view: ClusterView, node: NodeSpec, request: ReplaceRequest, reachable: frozenset[int]
 ) -> Iterator[Problem]:
     cluster = view.cluster_spec
-    if cluster.functional_level < REPLACEMENT_LEVEL:
-        yield error("property_needs_level", where="node", property="node replace", level=REPLACEMENT_LEVEL)
     if view.node_intent(node.node).eviction is not None:
         yield error("node_leaving_for_good", where="node", node=node.name)
     if node.node in view.authority.up() or is_heard(view, node.node, reachable):

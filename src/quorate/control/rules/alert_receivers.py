@@ -14,8 +14,8 @@ from quorate.model.base import replace
 from quorate.model.kinds import ALERT_RECEIVER
 from quorate.model.messages.catalogue import is_known_code
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, AlertMode, AlertReceiver
-from quorate.model.old_names import ALERT_KINDS
-from quorate.model.problems import Problem, build_capped_problems, error, quote_name, warning
+from quorate.model.problems import Problem, build_capped_problems, error, quote_name
+from quorate.model.stored_names import ALERT_KINDS
 
 SECRET_NAMES_BY_MODE: Final[dict[AlertMode, frozenset[str]]] = {
     "mail": frozenset({"password"}),
@@ -27,11 +27,11 @@ MAIL_ADDRESS_PATTERN: Final = re.compile(r"[^\s@,<>]+@[^\s@,<>]+")
 _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 
 
-def _validate(_plan: Plan, receiver: AlertReceiver) -> list[Problem]:
+def _validate(plan: Plan, receiver: AlertReceiver) -> list[Problem]:
     found = [
         error("alert_kind_unknown", where="properties.kinds", kind=quote_name(kind))
         for kind in receiver.kinds
-        if kind != INCIDENT_ALERT_KIND and not is_known_code(ALERT_KINDS.get(kind, kind))
+        if kind != INCIDENT_ALERT_KIND and not is_known_code(ALERT_KINDS.get(kind, kind) if plan.restores else kind)
     ]
     known = SECRET_NAMES_BY_MODE[receiver.mode]
     unknown = [name for name in receiver.secrets if name not in known]
@@ -89,11 +89,6 @@ def _has_valid_host(url: str) -> bool:
         return False
 
 
-def _check(_plan: Plan, _before: AlertReceiver | None, after: AlertReceiver) -> list[Problem]:
-    old = (kind for kind in after.kinds if kind in ALERT_KINDS)
-    return [warning("name_deprecated", where="properties.kinds", old=kind, new=ALERT_KINDS[kind]) for kind in old]
-
-
 def with_start_time(change_context: ChangeContext, before: AlertReceiver | None, after: AlertReceiver) -> AlertReceiver:
     """Return the receiver with the time since which it gets alerts. Otherwise it would get all past ones."""
     if before is None or (before.alive_every_s and not after.alive_every_s):
@@ -101,4 +96,4 @@ def with_start_time(change_context: ChangeContext, before: AlertReceiver | None,
     return replace(after, since_s=before.since_s)
 
 
-ALERT_RECEIVER_RULES: Final = Rules(ALERT_RECEIVER, _validate, _check, derive=with_start_time)
+ALERT_RECEIVER_RULES: Final = Rules(ALERT_RECEIVER, _validate, derive=with_start_time)

@@ -7,18 +7,11 @@ from collections.abc import Iterator
 from quorate.control.rules.base import Plan
 from quorate.core.fencing.targets import proven_levels, untested_devices
 from quorate.core.membership.keep_running import relies_on_fencing, unproven_levels
-from quorate.core.membership.versions import KEEP_RUNNING_LEVEL, functional_level
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.problems import Problem, Severity, error
-
-
-def level_problems(view: ClusterView, feature: str) -> list[Problem]:
-    """Return an error if the cluster's functional level is too old for nodes that keep running."""
-    is_old = functional_level(view) < KEEP_RUNNING_LEVEL
-    return [error("feature_needs_level", where="cluster", feature=feature, level=KEEP_RUNNING_LEVEL)] if is_old else []
 
 
 def fencing_gaps(view: ClusterView, severity: Severity = Severity.ERROR) -> list[Problem]:

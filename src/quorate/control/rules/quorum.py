@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.control.rules.base import Plan, Rules
 from quorate.control.rules.disk_conflicts import disk_in_use_problems
-from quorate.control.rules.keep_running import fencing_gaps, level_problems
+from quorate.control.rules.keep_running import fencing_gaps
 from quorate.core.quorum.votes import LIGHT_WITNESS_VOTER_COUNT, has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -37,7 +37,7 @@ def _fenced_pair_problems(plan: Plan, before: QuorumSpec, after: QuorumSpec) -> 
     view = plan.view
     is_two = len(view.nodes) == LIGHT_WITNESS_VOTER_COUNT
     found = [] if is_two else [error("pair_not_two", where="model", count=len(view.nodes))]
-    found += level_problems(view, "a fenced pair") + fencing_gaps(plan.wanted)
+    found += fencing_gaps(plan.wanted)
     if before.kind not in {"", "fence_devices"}:
         found.append(error("quorum_storage_in_use", where="storage", path=before.path))
     if is_two and (absent := view.nodes.keys() - (view.voters_up() - view.authority.pending_voters)):

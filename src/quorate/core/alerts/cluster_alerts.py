@@ -15,8 +15,8 @@ from quorate.core.view.reasons import node_name
 from quorate.model.base import MutableState, replace
 from quorate.model.monitoring.alerts import INCIDENT_ALERT_KIND, Alert, AlertDeliveryState, AlertReceiver, AlertSeverity
 from quorate.model.monitoring.incident import Incident
-from quorate.model.old_names import ALERT_KINDS
 from quorate.model.problems import Problem, Severity
+from quorate.model.stored_names import ALERT_KINDS
 
 ALERT_DELAY_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
 """Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""

@@ -11,8 +11,6 @@ from typing import Final
 from quorate.core.authority.messages import PeerObservation
 
 EPOCHS_PER_TIMELINE: Final = 1_000_000
-LEGACY_FORCED_EPOCH_INCREMENT: Final = 1000
-"""Amount by which release 1.0 raises the coordinator epoch when it forces quorum."""
 
 
 def timeline_of(epoch: int) -> int:
@@ -41,6 +39,4 @@ def was_quorum_forced_since(epoch: int, heard: Iterable[PeerObservation]) -> boo
     This node's cache is then obsolete, and an etcd watch cannot repair it, because the new etcd cluster reuses revision
     numbers. Return False if `epoch` is 0, which means an empty cache.
     """
-    return epoch > 0 and any(
-        one.acting and not one.silent and one.epoch > epoch + LEGACY_FORCED_EPOCH_INCREMENT // 2 for one in heard
-    )
+    return any(one.acting for one in peers_on_newer_timeline(epoch, heard))

@@ -24,7 +24,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     """Return why a group is down now; None if its critical resources are online and ready, and clients reach them."""
     if (cause := _cause_on_owner(view, group, wall_s)) is not None:
         return cause
-    # A cause of its own would make the records of availability unreadable for nodes of 1.x.
+    # A cause of its own would make the records of availability unreadable for nodes of 2.0.
     return "other" if any(one.target.resource.critical for one in unreachable_targets(view, group, wall_s)) else None
 
 

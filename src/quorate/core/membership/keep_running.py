@@ -5,14 +5,11 @@ from __future__ import annotations
 from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.fencing.available_proof import missing_secrets
 from quorate.core.fencing.targets import FenceLevel, active_power_off_test, configured_levels, proven_levels
-from quorate.core.membership.versions import KEEP_RUNNING_LEVEL, functional_level
 from quorate.core.view.cluster_view import ClusterView
 
 
 def should_keep_running(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if the node's groups should keep running when its lease expires."""
-    if functional_level(view) < KEEP_RUNNING_LEVEL:
-        return False
     if view.quorum_spec.model == "fenced_pair" or is_keep_running_maintenance(view, wall_s):
         return True
     if len(view.nodes) == 2 and any(active_power_off_test(view, other, wall_s) for other in view.nodes.keys() - {node}):

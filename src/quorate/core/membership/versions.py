@@ -10,22 +10,8 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, error
 
-KEEP_RUNNING_LEVEL: Final = 5
-"""An older node would take over the groups of a node that keeps running without a lease."""
-PROPERTY_FUNCTIONAL_LEVELS: Final = {
-    ("alert receiver", "alive_every_s"): 4,
-    ("cluster", "type_defaults"): 5,
-    ("cluster", "without_majority"): KEEP_RUNNING_LEVEL,
-    ("file_system", "disk_timeout_ms"): 4,
-    ("postgresql", "verify_schedule"): 4,
-    ("redis", "tls_certificate"): 5,
-    ("replicated_disk", "disk_timeout_ms"): 4,
-    ("resource", "ignored_ports"): 5,
-    ("resource", "config_paths"): 5,
-    ("resource", "config_paths_excluded"): 5,
-    ("resource", "config_test"): 5,
-    ("resource", "drift_delay_s"): 5,
-}
+PROPERTY_FUNCTIONAL_LEVELS: Final[dict[tuple[str, str], int]] = {}
+"""The level that a property needs, by kind or type and name. It lists what the oldest compatible release lacks."""
 
 
 class ReleaseRange(LocalValue):

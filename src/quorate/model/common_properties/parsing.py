@@ -11,7 +11,6 @@ from typing import Any
 
 from quorate.model.base import Value
 from quorate.model.common_properties.builders import PropertySchema
-from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, error, quote_name, suggest_name
 from quorate.model.resources.properties import (
     PropertyDefinition,
@@ -29,7 +28,7 @@ _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
 def find_common_property(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
     """Find a property by its name or its Windows failover cluster alias, ignoring case and treating `-` as `_`."""
-    folded = current_property_name("group", current_property_name("cluster", name)).casefold().replace("-", "_")
+    folded = name.casefold().replace("-", "_")
     return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
 
 

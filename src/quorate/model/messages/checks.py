@@ -75,7 +75,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "readiness_not_renewed": Message(
         "the readiness check of {group} got no result from {nodes}, so the previous result is used",
-        cause="The node is busy, its API does not respond, or it runs Quorate 1.x. A rolling restart still stops at "
+        cause="The node is busy, or its API does not respond. A rolling restart still stops at "
         "the first instance that fails.",
         remedy="if you have changed the configuration there, test it by hand, or check again: quorate validate "
         "--group {group!q}",

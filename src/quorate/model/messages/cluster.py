@@ -95,11 +95,6 @@ PROBLEMS: Final[Messages] = {
         cause="The command expects a file in the form that `quorate cluster fault-domain list --json` prints.",
         remedy="export the fault domains again, and change only the copy: quorate cluster fault-domain list --json",
     ),
-    "feature_needs_level": Message(
-        "{feature} needs functional level {level}",
-        cause="A node with an older release would take over groups that still run.",
-        remedy="upgrade all nodes, then run: quorate cluster upgrade-level",
-    ),
     "fence_agent_form": Message(
         "{agent} is not a valid name of a fence agent",
         cause="Fence agents are programs of the package fence-agents. Their names begin with fence_.",

@@ -99,11 +99,6 @@ PROBLEMS: Final[Messages] = {
         cause="Each node keeps its own lines. These nodes are down, or have not responded in time.",
         remedy="see which nodes are up: quorate status",
     ),
-    "name_deprecated": Message(
-        "`{old}` is deprecated",
-        cause="The command, option or property was renamed in version 2.0. The old name still has the same effect.",
-        remedy="use `{new}` instead",
-    ),
     "name_given_twice": Message(
         "{option}: {name} is given twice",
         cause="The option can be repeated, but each name can have only one value.",

@@ -28,11 +28,6 @@ PROBLEMS: Final[Messages] = {
         cause="The keys of programs are stored in the cluster database, which must stay small.",
         remedy="store large data in a file, and let a checkpoint take it to the next node",
     ),
-    "group_key_reserved": Message(
-        "programs cannot use the key {key}",
-        cause="Keys that begin with job-runs/ or replicas/ belong to the cluster.",
-        remedy="choose another name for the key",
-    ),
     "group_key_unknown": Message(
         "the group has no key {key}",
         cause="No program of the group has written the key, or a program has deleted it.",

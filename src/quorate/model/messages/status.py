@@ -460,9 +460,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "lost_node_still_runs": Message(
         "{node!n} was confirmed as off for a forced quorum, but may still run groups",
-        cause="It uses the cluster database from before. A node gives that up within seconds, unless it has version "
-        "1.0 or a resource does not stop. No new cluster forms meanwhile, because groups would run twice.",
-        remedy="power off {node!n}. If it has version 1.0, upgrade it before Quorate starts there again",
+        cause="It uses the cluster database from before. A node gives that up within seconds, unless "
+        "a resource does not stop. No new cluster forms meanwhile, because groups would run twice.",
+        remedy="power off {node!n}",
     ),
     "node_cannot_stop_resources": Message(
         "{node!n} has lost its lease, and one of its resources does not stop, so it cannot join again",

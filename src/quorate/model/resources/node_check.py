@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import Value, field, set_frozen_field
-from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.local_state import StatePath
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.stored_names import with_current_names, with_stored_names
 
 PATH_SAFE_CHECK_CODE: Final = "path_safe"
 """The code of the check that no ordinary user can change a path that root uses."""
@@ -95,7 +95,7 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
     stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")
     """All properties with their defaults, except secret ones."""
     is_patient: bool = False
-    """Always sent as True. Without it, a node of 1.x gives up after 2 s."""
+    """Has no effect. Nodes of version 2.0 send it, and a request with an unknown field is refused."""
     other_disks: tuple[str, ...] = ()
     """Disks that are in use. If given, the node checks only whether `properties` have other names for them."""
     finds_state: bool = False
@@ -108,5 +108,5 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the type-specific properties, with deprecated 1.x names replaced by the current ones."""
+        """Return the type-specific properties under the names that users see."""
         return with_current_names(self.type, self.stored_properties)

@@ -12,7 +12,6 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, replace
-from quorate.model.old_names import current_property_name
 from quorate.model.problems import Problem, Refused, error, has_errors, quote_name, suggest_name, warning
 from quorate.model.resources.node_overrides import OVERRIDE_SEPARATOR, override_node, override_property_name
 from quorate.model.resources.proofs import ProofLevel
@@ -181,7 +180,7 @@ class Manifest(Value, frozen=True, kw_only=True):
 
     def find(self, given_name: str) -> PropertyDefinition | None:
         """Find a property definition by its name or its Windows failover cluster alias, ignoring case."""
-        folded = current_property_name(f"type {self.name}", given_name).casefold()
+        folded = given_name.casefold()
         for definition in self.properties:
             if folded in (definition.name.casefold(), definition.reference_alias.casefold()) and folded:
                 return definition

@@ -10,12 +10,12 @@ from typing import Final, Literal
 
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, field, set_frozen_field
-from quorate.model.old_names import with_current_names, with_stored_names
 from quorate.model.resources.health_check import HealthCheckResult, parse_port_range
 from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.replication import AcceptableLoss, DataLossApproval, ReplicaRequest
 from quorate.model.security.secret import Secret
+from quorate.model.stored_names import with_current_names, with_stored_names
 
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
 ResourceState = Literal[
@@ -126,7 +126,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
 
     @property
     def properties(self) -> Mapping[str, PropertyValue]:
-        """Return the type-specific properties, with deprecated 1.x names replaced by the current ones."""
+        """Return the type-specific properties under the names that users see."""
         return with_current_names(self.type, self.stored_properties)
 
     def ignores_port(self, port: int) -> bool:

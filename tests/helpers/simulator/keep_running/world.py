@@ -9,7 +9,6 @@ from typing import override
 from quorate.control.execution.change import ChangeContext
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.versions import KEEP_RUNNING_LEVEL
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.fencing import FenceAction
@@ -39,7 +38,6 @@ class FencedWorld(World):
         self.stays_off: set[int] = set()
         """The nodes that do not boot after fencing. An operator soon powers the others on."""
         self._tasks: dict[int, SimFencingTask] = {}
-        self.put(keys.SPEC_CLUSTER, replace(self.records().cluster_spec, functional_level=KEEP_RUNNING_LEVEL))
         self.devices.create("pdu", self.chance.choice(("off", "reboot")))
         self._start_tasks()
 

@@ -213,8 +213,7 @@ def _diff_file(session: Session, file: str, *, prune: bool) -> None:
         if found.unmanaged_groups:
             echo(f"not in the file, and only --prune deletes them: group {', '.join(found.unmanaged_groups)}")
         echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
-    is_different = found.objects or any(problem.code != "name_deprecated" for problem in found.problems)
-    sys.exit(ExitStatus.DIFFERENT if is_different else ExitStatus.OK)
+    sys.exit(ExitStatus.DIFFERENT if found.objects or found.problems else ExitStatus.OK)
 
 
 def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]]]:

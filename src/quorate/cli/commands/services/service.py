@@ -53,7 +53,7 @@ from quorate.schema.objects import ResourceView
 from quorate.schema.preflight import preflight_request
 
 REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
-    r"(minor|take_over_from|resync_rate_mib|copy_rate_mib|disk_timeout_ms|device@[^=]+)="
+    r"(minor|take_over_from|resync_rate_mib|disk_timeout_ms|device@[^=]+)="
 )
 FIRST_START_TIMEOUT_S: Final = 120.0
 """The default timeout of `quorate add`. The first start may create a database or pull an image."""

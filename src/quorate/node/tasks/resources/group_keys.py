@@ -29,8 +29,6 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_r
 
 KEYS_URL_PATH: Final = "/v1/keys"
 KEY_URL_PREFIX: Final = f"{KEYS_URL_PATH}/"
-RESERVED_KEY_PREFIXES: Final = ("job-runs/", "replicas/")
-"""Key prefixes that programs cannot use, because versions 1.0 and 1.1 read a resource type's state from them."""
 NODE_ATTRIBUTES_URL_PREFIX: Final = "/v1/node-attributes/"
 STORE_TIMEOUT_S: Final = 5.0
 RETRY_INTERVAL_S: Final = 0.05
@@ -92,8 +90,6 @@ class GroupKeyValueHandler:
         group, name = known.record.group, request.path.removeprefix(KEY_URL_PREFIX)
         if request.sender == "type":
             return await self._handle_type_request(resource, request, request_id)
-        if name.startswith(RESERVED_KEY_PREFIXES):
-            return error_response(403, error("group_key_reserved", key=quote_name(name)))
         key = keys.GROUP_DATA + group
         match request.method:
             case "GET" if request.path == KEYS_URL_PATH:
