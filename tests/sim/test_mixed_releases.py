@@ -98,3 +98,28 @@ def test_node_that_is_rolled_back_while_the_level_is_raised_does_not_stay(seed: 
     reinstall(site, site.chance.choice(list(site.nodes)), OLD)
     keep_raising_the_level(site)
     check_only_compatible_nodes_are_up(site)
+
+
+@pytest.mark.parametrize("level", [3, 4])
+def test_store_of_a_low_level_opens_and_a_node_of_its_release_stays_out(level: int) -> None:
+    """Nothing gates the features of the oldest compatible release, so an older node must never work beside this one."""
+    old = SoftwareInfo(version="1.x", release=level, lowest_release=level - 1)
+    site = started(0, old, level)
+    for number, node in site.nodes.items():
+        site.shut_down(number)
+        node.power_off()
+        node.service.software = LOCAL_SOFTWARE_INFO
+    for node in site.nodes.values():
+        node.power_on()
+    site.wait(site.options.recovery_timeout_s)
+    assert site.whole()
+
+    reinstall(site, 3, old)
+    site.wait(site.options.recovery_timeout_s)
+    assert site.records().authority.up().keys() == {1, 2}
+    assert not site.offline_groups()
+
+    reinstall(site, 3, LOCAL_SOFTWARE_INFO)
+    keep_raising_the_level(site)
+    site.wait(TIMEOUT_S)
+    assert functional_level(site.records()) == LOCAL_SOFTWARE_INFO.release
