@@ -42,7 +42,6 @@ class ParsedConfigurationFile(MutableState):
     lines: dict[str, int] = {}
     """The number of the line on which a value begins, by its path, such as `groups.web.priority`."""
     problems: list[Problem] = []
-    warnings: list[Problem] = []
     is_whole: bool = True
     """False if the rest of the file could not be read after a problem."""
 

@@ -72,7 +72,7 @@ async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> Con
     objects, problems = compare_configuration(
         call.context.view, ApplyConfigInput(wanted, prune=call.body.prune), call.step_context()
     )
-    shown = truncate_problems(_with_line_numbers(content, (*content.warnings, *problems)))
+    shown = truncate_problems(_with_line_numbers(content, problems))
     listed, groups = set(map(str.casefold, wanted.groups)), call.context.view.stored_groups.values()
     others = sorted(one.record.name for one in groups if not one.record.managed_by and one.record.id != CORE_GROUP_ID)
     return ConfigurationDifference(
@@ -195,7 +195,7 @@ def _make_plan(
         raise Refused(_with_line_numbers(content, (*content.problems, *refused.problems))) from refused
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
-    warnings = _with_line_numbers(content, (*content.warnings, *change.result.warnings))
+    warnings = _with_line_numbers(content, change.result.warnings)
     return with_config_unchanged_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 
