@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 from kit_cases import REDIS_DIRECTORY, REDIS_FOR_AGENT
-from pages.promised_names import LIST, current, renamed
+from pages.promised_names import LIST, current
 from promises import check_nothing_lost
 from real_nodes.built_packages import ROOT, build_package, bundled_etcd, execute, install, output_of
 from real_nodes.fenced_clusters import PSQL
@@ -95,7 +95,7 @@ def cluster_of(package: Path) -> Iterator[Lab]:
 def test_each_property_that_the_previous_release_lacks_needs_a_higher_level(release: str) -> None:
     listed = f"{RELEASES[release]}:{LIST.relative_to(ROOT)}"
     text = subprocess.run(["git", "show", listed], cwd=ROOT, capture_output=True, check=True).stdout
-    before, now = renamed({place: set(names.split()) for place, names in json.loads(text).items()}), current()
+    before, now = {place: set(names.split()) for place, names in json.loads(text).items()}, current()
     kinds = {place: found[1] for place in before if (found := re.fullmatch("(?:properties of a|type) (.+)", place))}
     del kinds["properties of a type"]  # they are stored in the cluster's `type_defaults`
     new = [(kind, name) for place, kind in kinds.items() for name in now[place] - before[place]]
@@ -186,8 +186,8 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
         ):
             execute(lab, 1, f"quorate {words}")
         until_replicated(lab)
-        until("the first backup", lambda: "full" in execute(lab, 1, "quorate postgresql backups db"), TIMEOUT_S)
-        first = json.loads(execute(lab, 1, "quorate postgresql backups db --json"))["backups"][0]["name"]
+        until("the first backup", lambda: "full" in execute(lab, 1, "quorate postgresql backup --list db"), TIMEOUT_S)
+        first = json.loads(execute(lab, 1, "quorate postgresql backup --list db --json"))["backups"][0]["name"]
         sql(lab, "CREATE TABLE written AS SELECT 0 AS number")
         execute(lab, 1, "redis-cli -e set a 7")
         for number in (3, 2, 1):
@@ -205,7 +205,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
                     execute(lab, 1, f"quorate group move db --to node{target} --wait")
                     until_replicated(lab)
                     assert sql(lab, "SHOW data_directory") == DATA_DIRECTORY
-                    execute(lab, target, f"quorate resource set db/server stop_limit_ms={60_000 + target}")
+                    execute(lab, target, f"quorate resource set db/server stop_timeout_ms={60_000 + target}")
                 assert execute(lab, 3, "pidof redis-server") == redis
             sql(lab, f"INSERT INTO written VALUES ({number})")
         execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")
