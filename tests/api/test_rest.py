@@ -113,17 +113,14 @@ async def test_online_request_returns_before_the_resource_is_online(rest: Rest) 
         assert (shown["group"], shown["state"]) == ("web", "offline"), "until its owner has brought it online"
 
 
-async def test_loss_of_changes_must_be_allowed_by_a_setting_or_accepted_while_replicas_are_missing(rest: Rest) -> None:
+async def test_loss_of_changes_is_allowed_by_a_setting_or_accepted_while_replicas_are_missing(rest: Rest) -> None:
     async with rest.local() as http:
         await http.post("/v1/groups", json={"name": "cache"})
         redis = {"name": "redis", "group": "cache", "type": "redis", "properties": {"password": "secret"}}
-        refused = await http.post("/v1/resources", json=redis)
-        assert codes(refused) == {"loss_not_allowed"}
-        assert refused.json()["problems"][0]["remedy"] == "if that is acceptable, set acceptable_loss to any"
-        made = await http.post("/v1/resources", json={**redis, "common": {"acceptable_loss": "any"}})
-        assert made.status_code == 202
-        changed = await http.patch("/v1/resources/redis", json={"common": {"acceptable_loss": "none"}})
-        assert codes(changed) == {"loss_not_allowed"}
+        assert (await http.post("/v1/resources", json=redis)).status_code == 202
+        for common, is_unused in (({"acceptable_loss": "any"}, True), ({"disposable_data": True}, False)):
+            changed = await http.patch("/v1/resources/redis", json={"common": common})
+            assert (changed.is_success, "acceptable_loss_unused" in changed.text) == (True, is_unused)
         for query, code in (({}, "no_loss_to_accept"), ({"to": "node2"}, "loss_with_target")):
             answer = await http.post("/v1/groups/cache/start", params={"accept_loss": "true", **query})
             assert codes(answer) == {code}

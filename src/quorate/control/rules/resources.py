@@ -48,7 +48,9 @@ from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec, shoul
 from quorate.model.text.formatting import join_names
 
 _REPLICA_DEFAULTS: Final[dict[str, PropertyValue]] = {
-    d.name: d.default for d in RESOURCE_PROPERTIES if d.name.endswith(("standbys", "acceptable_loss", "_nodes"))
+    d.name: d.default
+    for d in RESOURCE_PROPERTIES
+    if d.name.endswith(("standbys", "acceptable_loss", "_data", "_nodes"))
 }
 
 
@@ -219,7 +221,6 @@ def validate_resource_spec(spec: ResourceSpec, manifest: Manifest) -> list[Probl
         *check_properties(manifest, spec.properties, encrypted=spec.secrets),
         *plaintext_secret_problems(manifest, spec, spec.name),
         *_unsupported_action_problems(manifest, actions),
-        *_loss_problems(manifest, spec.acceptable_loss),
         *durability_setting_conflicts(manifest, spec),
     ]
 
@@ -284,13 +285,9 @@ def _unsupported_action_problems(manifest: Manifest, values: Mapping[str, Proper
     return problems
 
 
-def _loss_problems(manifest: Manifest, acceptable_loss: PropertyValue) -> list[Problem]:
-    if manifest.keeps_acknowledged_changes or acceptable_loss == "any":
-        return []
-    return [error("loss_not_allowed", where="common.acceptable_loss", type=manifest.name)]
-
-
 def _unused_replica_setting_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -> list[Problem]:
+    if not manifest.keeps_acknowledged_changes and values.get("acceptable_loss") == "any":
+        return [warning("acceptable_loss_unused", where="common.acceptable_loss", type=manifest.name)]
     return [
         warning("type_without_replicas", where=f"common.{name}", property=name, type=manifest.name)
         for name, default in _REPLICA_DEFAULTS.items()

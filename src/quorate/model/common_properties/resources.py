@@ -90,7 +90,10 @@ RESOURCE_PROPERTIES: Final = (
         "replicas beside the primary, the preferred owners first; all: one on each possible owner",
         0, MAX_STANDBYS, named={MAX_STANDBYS: "all"}),
     resource_property("acceptable_loss", "",
-        "if replicas are missing: wait, so that no change is lost (none), or continue with the newest replica (any)"),
+        "if replicas are missing: wait, so that no change is lost (none), or continue with the newest replica (any); "
+        "not for Redis and agents"),
+    resource_property("disposable_data", "",
+        "true if the replicated data are only a cache: never wait for missing replicas, and overwrite them later"),
     resource_property("synchronous_standbys", "",
         "replicas that must have a commit before it is acknowledged, as long as so many follow", 1, MAX_STANDBYS),
     resource_property("required_standbys", "",

@@ -410,7 +410,7 @@ REASONS: Final[Messages] = {
     ),
     "loss_acceptable": Message(
         "the settings of resource {subject:RESOURCE} allow the loss of changes that only missing replicas have",
-        cause="The property `acceptable_loss` of the resource is `any`, so the group does not wait for a person.",
+        cause="The resource has `acceptable_loss=any` or `disposable_data`, so the group does not wait for a person.",
     ),
     "newest_answer": Message(
         "of the replicas of resource {subject:RESOURCE} that have responded, the one on {node} is the newest",

@@ -294,11 +294,11 @@ PROBLEMS: Final[Messages] = {
         cause="Everybody who can read the cluster database can read the value.",
         remedy="choose a new value and set it: quorate resource set {resource!q} --secret-file {property}=FILE",
     ),
-    "loss_not_allowed": Message(
-        "{type} acknowledges changes before a replica has them, so a failover can lose some",
-        cause="The property `acceptable_loss` is `none`. Then no acknowledged change may be lost, and a resource of "
-        "this type cannot promise that.",
-        remedy="if that is acceptable, set acceptable_loss to any",
+    "acceptable_loss_unused": Message(
+        "acceptable_loss has no effect for {type}: the group waits for a primary that ran alone",
+        cause="The value was stored. This type can always lose its newest changes in a failover. To lose more needs "
+        "another property.",
+        remedy="if the data are only a cache, set disposable_data=true",
     ),
     "commits_cannot_wait": Message(
         "{type} acknowledges changes before a replica has them, so it cannot keep `{property}`",

@@ -243,6 +243,13 @@ PROBLEMS: Final[Messages] = {
         remedy="wait; if nothing changes within a minute: quorate explain group {group!q}. To keep the current data, "
         "name their node: quorate replica adopt {group!q} --node NODE",
     ),
+    "replica_diverged": Message(
+        "the replica of resource {resource} on {node!n} may have acknowledged changes that the primary lacks, so it "
+        "keeps its data and does not follow",
+        cause="The group has continued without this replica (`--accept-loss`), or the node had data before it got a "
+        "replica. This can be the only copy of these changes. A failover cannot use this replica.",
+        remedy="save what you need from it, and then discard its data: quorate replica rebuild {group!q} --node {node}",
+    ),
     "replica_stalled": Message(
         "the replica of resource {resource} on {node!n} makes no progress: {why}",
         cause="The primary runs, but the replica does not get or apply its changes. A failover cannot use this "

@@ -124,8 +124,8 @@ class Manifest(Value, frozen=True, kw_only=True):
     """True if a resource has exactly two replicas, either of which can continue alone. Its `possible_owners` name
     them."""
     keeps_acknowledged_changes: bool = True
-    """False if a primary acknowledges changes before a replica has them. Then a failover can lose changes, and the
-    administrator must allow that with `acceptable_loss`."""
+    """False if a primary acknowledges changes before a replica has them. Then a failover can lose the changes that a
+    standby in `followers` lacks, so the type should list only standbys that keep up."""
     handle_kinds: tuple[str, ...] = ()
     separate_monitor: bool = True
     """True if each resource of the type gets a resource host of its own, unless the administrator decides otherwise.

@@ -102,6 +102,8 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     """True if the type requires that every node learns of the deletion. Therefore the resource can be deleted only if
     no node is down."""
     acceptable_loss: AcceptableLoss = "none"
+    disposable_data: bool = False
+    """True if the replicated data are only a cache."""
     standbys: int = MAX_STANDBYS
     synchronous_standbys: int = 1
     required_standbys: int = 0
@@ -128,6 +130,15 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     def properties(self) -> Mapping[str, PropertyValue]:
         """Return the type-specific properties under the names that users see."""
         return with_current_names(self.type, self.stored_properties)
+
+    @property
+    def may_lose_anything(self) -> bool:
+        """True if the group never waits for missing replicas, and overwrites them when they return.
+
+        Version 2.0 demanded `acceptable_loss=any` of every type that loses its newest changes in a failover. So for
+        such a type, that value is nobody's consent to lose more.
+        """
+        return self.disposable_data or (self.acceptable_loss == "any" and self.keeps_acknowledged_changes)
 
     def ignores_port(self, port: int) -> bool:
         """Return True if `ignored_ports` contains the port."""
