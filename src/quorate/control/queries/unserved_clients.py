@@ -13,7 +13,7 @@ from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.virtual_ips import virtual_ip
-from quorate.model.resources.workload import ResourceSpec, should_be_online
+from quorate.model.resources.workload import ResourceSpec
 from quorate.model.text.formatting import join_names
 
 
@@ -40,22 +40,7 @@ def unserved_client_problems(view: ClusterView, wall_s: float) -> list[Problem]:
             for spec in view.resources_of.get(group, {}).values():
                 found += _process_problems(view, spec, node_name(view, known.record.owner))
             found += _unused_address_warning(view, group, known.record.owner)
-    return found + _shared_address_warnings(view)
-
-
-def _shared_address_warnings(view: ClusterView) -> list[Problem]:
-    """Warn if several resources with the same virtual IP should be online, for example after a restore."""
-    users = dict[str, list[str]]()
-    for spec in (known.record for known in view.stored_resources.values()):
-        assignment = view.assignments.get(spec.group)
-        address = virtual_ip(spec, assignment.record.owner if assignment is not None else 0)
-        if address and should_be_online(spec, view.intent(spec.group)):
-            users.setdefault(address, []).append(view.full_name(spec))
-    return [
-        warning("virtual_ip_shared", where="resource", resources=join_names(sorted(names)), address=address)
-        for address, names in sorted(users.items())
-        if len(names) > 1
-    ]
+    return found
 
 
 def _unused_address_warning(view: ClusterView, group: str, owner: int) -> list[Problem]:

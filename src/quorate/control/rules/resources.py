@@ -203,7 +203,7 @@ def _shared_value_problems(
         where, value = f"properties.{one.name}", spec.properties[one.name]
         is_new = old.get(one.name) != value and not plan.restores
         others = _with_same(plan, spec, one.name, partial(canonical_value, one))
-        if others and is_new and is_wanted and (taken := [*taken_value_problems(plan.wanted, spec, one, where)]):
+        if is_new and is_wanted and (taken := [*taken_value_problems(plan.wanted, spec, one, where)]):
             yield from taken
             continue
         for other in others:

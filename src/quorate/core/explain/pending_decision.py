@@ -10,6 +10,7 @@ from quorate.core.explain.placement_cause import explain_placement_cause
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.placement.addresses import AddressHolders
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -56,7 +57,8 @@ def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> 
         return ""
     status = view.group_status(known.record)
     if status is not None and any(f.state != "offline" for f in status.resources.values()):
-        return ""  # a start that has begun is never delayed
+        held = AddressHolders(view).obstacle(group.id)  # nothing else delays a start that has begun
+        return format_reason(view, held) if held is not None else ""
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""

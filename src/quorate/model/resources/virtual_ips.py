@@ -6,7 +6,7 @@ import functools
 import ipaddress
 from typing import Final
 
-from quorate.model.resources.node_overrides import effective_values
+from quorate.model.resources.node_overrides import effective_values, override_property_name
 from quorate.model.resources.workload import ResourceSpec
 
 VIRTUAL_IP_PROPERTIES: Final = {
@@ -22,6 +22,13 @@ def virtual_ip(spec: ResourceSpec, node: int) -> str:
     """Return a resource's virtual IP on `node` in the form of `normal_address`, or "" if it provides none."""
     name = VIRTUAL_IP_PROPERTIES.get(spec.type)
     return normal_address(str(effective_values(spec.properties, str(node)).get(name, ""))) if name else ""
+
+
+def virtual_ips(spec: ResourceSpec) -> tuple[str, ...]:
+    """Return the virtual IPs that a resource has on any node, sorted."""
+    name = VIRTUAL_IP_PROPERTIES.get(spec.type)
+    values = (value for key, value in spec.properties.items() if override_property_name(key) == name)
+    return tuple(sorted({normal_address(str(value)) for value in values} - {""}))
 
 
 @functools.lru_cache(maxsize=4096)

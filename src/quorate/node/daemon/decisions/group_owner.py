@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from quorate.control.execution.executor import allow_corrupt_overwrite
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
@@ -21,6 +22,7 @@ from quorate.core.group_run.resource_maintenance import next_resource_maintenanc
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
 from quorate.core.group_run.withdrawal import ingress_resources, plan_traffic_withdrawal
+from quorate.core.placement.addresses import AddressHolders, claim_guards
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -161,6 +163,8 @@ class LocalGroupManager:
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )
         may_start = may_start and unmanaged_server_obstacle(self._view, self.node, idle) is None
+        if unclaimed := order.addresses.unclaimed(group, self._active(group)):
+            self.delayed_groups.add(group)
         commands, status, due = run.step(
             now,
             assignment,
@@ -171,7 +175,7 @@ class LocalGroupManager:
             in_maintenance=maintenance_reason(self._view, group, self.node, order.wall_s) is not None,
             maintained=frozenset(maintained_resources),
             unknown=frozenset(missing),
-            promotions=promotions,
+            promotions=promotions | dict.fromkeys(unclaimed),  # None keeps only this resource from starting
             proven_anywhere=known_good_digests(self._view, group),
             withdrawal=plan_traffic_withdrawal(self._view, assignment),
             wall_s=self._wall_s(),
@@ -193,7 +197,8 @@ class LocalGroupManager:
         else:
             self.stuck_groups.pop(group, None)
         intent = self._view.intents.get(group)
-        status = replace(status, intent=intent.revision if intent is not None else 0)
+        claim = order.addresses.next_claim(group, self._active(group))
+        status = replace(status, intent=intent.revision if intent is not None else 0, addresses=claim)
         written = self._view.facts.get((self.node, group))
         self._pending_status.pop(group, None)
         if written is None or written.record != status:
@@ -202,14 +207,18 @@ class LocalGroupManager:
             only_intent_differs = (
                 intent is not None and intent.record.move is not None and _same_but_intent(written, status)
             )
-            transient = (
-                (run.has_pending_changes() or only_intent_differs) and not status.stopped and status.gives_up is None
-            )
+            transient = (run.has_pending_changes() or only_intent_differs) and not _is_awaited(order.addresses, status)
             self._report(group, status, now, transient=transient)
         else:
             self._transient_until.pop(group, None)
         needed = [ConnectToHost(host) for host in sorted(set(missing.values()))]
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
+
+    def _active(self, group: str) -> set[str]:
+        """Return the group's resources that run on this node, or were told to start."""
+        run = self.runs.get(group)
+        resources = run.resources.items() if run is not None else ()
+        return {r for r, one in resources if one.state not in STOPPED_STATES or one.requested_state == "online"}
 
     def _needs_reset(self, run: GroupController, now: float, wall_s: float) -> str:
         """Return the name of a resource whose hung disk requires a reboot of this node now, or ""."""
@@ -370,7 +379,8 @@ class LocalGroupManager:
         me = view.authority.members.get(self.node)
         if not self._pending_status or me is None or view.position.revision < self._status_revision:
             return None
-        urgent = any(status.stopped or status.gives_up is not None for status in self._pending_status.values())
+        addresses = AddressHolders(view)
+        urgent = any(_is_awaited(addresses, status) for status in self._pending_status.values())
         if now < self._status_pause_until and not urgent:
             for group in self._pending_status:
                 self.due[group] = min(self.due.get(group, self._status_pause_until), self._status_pause_until)
@@ -379,15 +389,21 @@ class LocalGroupManager:
         batch = dict(list(self._pending_status.items())[:MAX_STATUSES_PER_COMMIT])
         self._status_sent = frozenset(batch)
         guards: list[Guard] = [KeyUnchanged(keys.member_key(self.node), me.revision)]
-        for group in batch:
+        writes, for_claims = list[Put](), list[Guard]()
+        for group, status in batch.items():
             del self._pending_status[group]
+            if status.addresses != addresses.held_by(group):
+                if not addresses.try_claim(group, status.addresses, self._active(group)):
+                    self._dirty.ids.add(group)
+                    continue
+                for_claims += claim_guards(view, group)
             key = keys.group_status_key(self.node, group)
-            written = view.facts.get((self.node, group))
-            guards.append(unchanged_guard(key, written))
-        writes = tuple(
-            Put(keys.group_status_key(self.node, group), encode(reported)) for group, reported in batch.items()
-        )
-        return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
+            guards.append(unchanged_guard(key, view.facts.get((self.node, group))))
+            writes.append(Put(key, encode(status)))
+        if for_claims:
+            guards += allow_corrupt_overwrite(view, {guard.key: guard for guard in for_claims}.values())
+            writes.append(Put(keys.ASSIGNMENT_WRITE_GUARD, b"{}"))
+        return CommitRequest(purposes.ReportGroups(), tuple(guards), tuple(writes)) if writes else None
 
     def on_status_outcome(self, outcome: Outcome) -> None:
         """Handle the result of writing group statuses, and mark those groups dirty: a lost write is then retried."""
@@ -395,6 +411,11 @@ class LocalGroupManager:
             self._status_revision = outcome.result.position.revision
         self._dirty.ids |= self._status_sent
         self._status_sent = frozenset()
+
+
+def _is_awaited(addresses: AddressHolders, status: GroupStatus) -> bool:
+    """Return True if a move, a failover or the start of an address waits for this status."""
+    return status.stopped or status.gives_up is not None or status.addresses != addresses.held_by(status.group)
 
 
 def _same_but_intent(written: Versioned[GroupStatus] | None, status: GroupStatus) -> bool:
