@@ -185,11 +185,6 @@ PROBLEMS: Final[Messages] = {
         remedy="compare its configuration on both nodes; if the change is intended: quorate resource set {resource!q} "
         "ignored_ports={ignored:PORTS}",
     ),
-    "virtual_ip_shared": Message(
-        "resources {resources} have the same virtual IP {address}, and should all be online",
-        cause="Only one of them can serve the clients. Another one can take the address during a failover.",
-        remedy="stop all but one with quorate resource stop NAME, and give them other addresses",
-    ),
     "virtual_ip_unused": Message(
         "resource {resource} is online on {node!n}, but listens only at {ports}, and not at its virtual IP {address}",
         cause="No TCP port of the group is open at its virtual IP, so clients that connect there are refused.",
