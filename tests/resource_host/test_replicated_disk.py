@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
+import shutil
 import struct
 import subprocess
 from pathlib import Path
@@ -26,7 +27,7 @@ from quorate.resources.replicated_disk.content import (
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import check_disk_content
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
-from quorate.sdk.memory import MemoryValues
+from quorate.sdk.memory import MemoryContext, MemoryValues, World
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
@@ -246,6 +247,27 @@ def test_handler_lets_a_primary_continue_only_with_the_mark_and_notes_a_failed_d
         (marks / kernel_device.STATE_FILE_SYMLINK).read_text(),
         (marks / kernel_device.DISK_FAILED_MARKER).exists(),
     ) == ("", True)
+
+
+@pytest.mark.parametrize(("marker", "has_crashed"), [(drbd.DETACHED_MARKER, False), (drbd.DISK_FAILED_MARKER, True)])
+async def test_replica_counts_as_crashed_until_its_device_goes_down_with_a_working_disk(
+    tmp_path, monkeypatch, marker, has_crashed
+) -> None:
+    monkeypatch.setattr(drbd, "DRBD_MARKER_DIRECTORY", tmp_path / "run")
+    monkeypatch.setattr(drbd, "PROC_DRBD", tmp_path / "no module")
+    (state := tmp_path / "disk.own").write_text('{"note":[3,2,1]}')  # all that release 2.0.1 leaves on the disk
+    settings = Settings("/dev/a", 0, 0, "none", None, 100, 0)
+    device = kernel_device.KernelDrbdDevice(MemoryContext({}, World()), lambda: settings, state)
+    assert (await device.read_state(), await device.has_crashed()) == ((3, 2, 1), True)
+    (markers := drbd.marker_directory(0)).mkdir(parents=True)
+    (markers / kernel_device.STATE_FILE_SYMLINK).symlink_to(state)
+    assert not await device.has_crashed(), "the device has come up in this boot"
+
+    (markers / marker).touch()
+    await device.down()
+    shutil.rmtree(tmp_path / "run")  # a reboot
+
+    assert await device.has_crashed() == has_crashed
 
 
 async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_write() -> None:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 from in_soak import SEED
 from simulator.replicated_disk.broken import Broken
@@ -28,6 +30,59 @@ def test_no_acknowledged_write_is_lost_and_both_disks_become_equal(runs: int) ->
     assert sum(len(world.acknowledged) for world in worlds) > 10 * runs
     assert sum(world.choices for world in worlds) > 2 * runs
     assert sum(world.equal_starts for world in worlds) > runs / 4
+    assert sum(world.waits_for_person for world in worlds) < runs / 8
+
+
+@pytest.fixture(params=range(5))
+def world(request) -> Iterator[World]:
+    """A primary that relies on its standby."""
+    made = World(request.param)
+    made.recover()
+    yield made
+    for node in made.nodes.values():
+        node.close()
+
+
+def check_group_waits_and_loses_nothing(world) -> None:
+    world.steps(2000)
+    assert world.database.assignment.phase == "choose"
+    world.recover()
+    assert world.acknowledged <= world.owner.device.disk.blocks
+
+
+def test_standby_that_has_crashed_with_a_failing_disk_waits_for_its_primary(world) -> None:
+    primary = world.owner
+    world.fail_disk_unnoted(world.nodes[3 - primary.number])
+    world.reboot(primary)
+    primary.is_on = False
+
+    check_group_waits_and_loses_nothing(world)
+
+
+@pytest.mark.parametrize("tells_peer", [True, False])
+def test_primary_that_has_crashed_with_a_failing_disk_waits_for_its_standby(world, tells_peer) -> None:
+    world.fail_disk_unnoted(world.owner, tells_peer=tells_peer)
+    world.nodes[3 - world.owner.number].is_paused = True
+
+    check_group_waits_and_loses_nothing(world)
+
+
+def test_standby_that_has_lost_the_cache_of_its_disk_waits_for_its_primary(world) -> None:
+    world.black_out(world.nodes[3 - world.owner.number])
+
+    check_group_waits_and_loses_nothing(world)
+
+
+def test_each_node_takes_over_alone_again_after_both_have_crashed(world) -> None:
+    world.black_out(world.owner)
+    for _ in range(2):
+        world.recover()
+        lost = world.owner
+        world.reboot(lost)
+        lost.is_on = False
+        world.steps(2000)
+        assert world.owner is not lost
+        assert world.owner.takes_writes
 
 
 @pytest.mark.parametrize("broken", Broken, ids=lambda broken: broken.name)

@@ -53,6 +53,10 @@ class DrbdDevice(Protocol):
         """Overwrite the replica's state file on the system disk, and return once it is durable."""
         ...
 
+    async def has_crashed(self) -> bool:
+        """Return True if the node has restarted since `up`, without a `down` of a disk that worked."""
+        ...
+
     async def up(self) -> None:
         """Bring the device up as an unconnected Secondary. The device must be down."""
         ...

@@ -42,6 +42,7 @@ USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
 DISK_FAILED_MARKER, STATE_FILE_SYMLINK = drbd.DISK_FAILED_MARKER, "note"
 """After a disk error, the handler creates the marker `DISK_FAILED_MARKER`, and truncates the file to which
 `STATE_FILE_SYMLINK` links."""
+CLEAN_SHUTDOWN: Final = b"clean\n"
 DRBD_ATTACH_OPTIONS: Final = (
     "--fencing=resource-and-stonith",
     "--on-io-error=call-local-io-error",
@@ -64,6 +65,8 @@ class KernelDrbdDevice(DrbdDevice):
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
         self._context, self._current_settings, self._state_file = context, settings, note
+        self._shutdown_file = note.with_suffix(".shutdown")
+        """Contains `CLEAN_SHUTDOWN` from `down` until `up`. The handler empties the state file, so this is another."""
         self._used: Settings | None = None
         self._endpoints: connection.Endpoints = ("", "", 0)
         self._backing_device = 0
@@ -200,18 +203,6 @@ class KernelDrbdDevice(DrbdDevice):
 
     @override
     async def write_state(self, state: PersistedReplicaState) -> None:
-        def write() -> None:
-            create_directory(self._state_file.parent)
-            directory = os.open(self._state_file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-            try:
-                write_file(
-                    directory,
-                    self._state_file.name,
-                    b"" if isinstance(state, str) else encode(_StoredState(note=state)),
-                )
-            finally:
-                os.close(directory)
-
         if state == "failed" and self._is_own():  # the system disk may have failed, too
             (self._markers / DISK_FAILED_MARKER).touch()
         if (state == "new" or isinstance(state, int)) and self._is_own():
@@ -219,7 +210,17 @@ class KernelDrbdDevice(DrbdDevice):
         if state == "new":
             await in_thread(self._state_file.unlink, missing_ok=True)
         else:
-            await in_thread(write)
+            text = b"" if isinstance(state, str) else encode(_StoredState(note=state))
+            await in_thread(_write_durably, self._state_file, text)
+
+    @override
+    async def has_crashed(self) -> bool:
+        if self._is_own():  # the markers know of each disk failure since `up`, and a restart of the node removes them
+            return False
+        try:
+            return await in_thread(self._shutdown_file.read_bytes) != CLEAN_SHUTDOWN
+        except FileNotFoundError:
+            return True
 
     # ---------------------------------------------------------------- the device
 
@@ -237,6 +238,7 @@ class KernelDrbdDevice(DrbdDevice):
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
             self._create_markers()
+            await in_thread(_write_durably, self._shutdown_file, b"")
             self._backing_device = (await in_thread(os.stat, disk)).st_rdev
             self._placed_bytes = _size_bytes(self._backing_device)
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
@@ -302,6 +304,8 @@ class KernelDrbdDevice(DrbdDevice):
             if drbd.read_status(self._settings.minor) is None and not file_status.exists(
                 self._markers / DISK_FAILED_MARKER
             ):
+                with contextlib.suppress(OSError):  # the replica then counts as crashed
+                    await in_thread(_write_durably, self._shutdown_file, CLEAN_SHUTDOWN)
                 shutil.rmtree(self._markers, ignore_errors=True)  # other DRBD users may take this minor now
         self._used = None
 
@@ -381,6 +385,15 @@ async def read_content(disk: str) -> DiskContent:
     found = (await run_program("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
     others = (one for one in found if one != "drbd" or content.metadata is None)  # DRBD 9's metadata differ
     return replace(content, signatures=tuple(dict.fromkeys(others)))
+
+
+def _write_durably(file: Path, text: bytes) -> None:
+    create_directory(file.parent)
+    directory = os.open(file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    try:
+        write_file(directory, file.name, text)
+    finally:
+        os.close(directory)
 
 
 async def _in_kernel(work: Callable[[], None]) -> None:

@@ -56,7 +56,11 @@ class DiskReplica(ReplicatedType):
         self._must_start_alone = (
             found is not None and self._primary_position is None and self._in_sync_offer(found) is None
         )
-        return ReplicaPosition(f"{self._identity:x}", found) if found is not None else None
+        if found is None:
+            return None
+        # After a clean stop of the primary, both disks have every write, whatever has happened to their nodes since.
+        has_crashed = self._must_start_alone and await self.device.has_crashed()
+        return ReplicaPosition(f"{self._identity:x}", found, has_crashed)
 
     async def _own_position(self) -> DiskPosition | None:
         if self._primary_position is not None:

@@ -5,6 +5,7 @@
 3. A node always drops a DRBD connection without notifying the peer.
 4. Before a replica is promoted, it records a higher replication position, to outrank its peer in a failover.
 5. A replica whose disk has failed cannot be promoted until it has completed a full resync.
+6. A replica says if its node has crashed, because it may have lost its disk's cache, or the note of a disk failure.
 """
 
 from __future__ import annotations
@@ -206,7 +207,9 @@ class ReplicatedDisk(DiskStandby):
         if self._primary_position is not None:
             await self._demote()
             status, peer = self.device.status(), self._peer
-            if status is not None and status.is_in_sync and peer is not None and peer.address == self._connected_to:
+            await self.device.disconnect()  # this marks the writes that the standby has not flushed as out of sync
+            is_flushed = (left := self.device.status()) is not None and not left.out_of_sync_bytes
+            if status and status.is_in_sync and is_flushed and peer is not None and peer.address == self._connected_to:
                 invitation = self._new_offer(peer)
                 await self._write_pair(
                     PairState(

@@ -15,6 +15,7 @@ class Broken(Enum):
     NO_SEAL = "a sealed standby stays connected"
     SAME_POSITION = "a primary does not raise its position before it starts"
     FAILURE_FORGOTTEN = "a disk that has failed counts again when it works"
+    CRASH_FORGOTTEN = "a replica does not say that its node has crashed"
     NOT_OUTLASTING = "a standby does not count the writes that it got after the disk of its primary had failed"
     USERS_SURVIVE = "the writes of an ended primary go on before their programs are killed"
     ALONE_WITHOUT_DISK = "a primary without a disk reports that it has lost its standby"

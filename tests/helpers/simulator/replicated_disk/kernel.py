@@ -74,6 +74,7 @@ class FakeDevice(DrbdDevice):
     def __init__(self, broken: Broken | None, acknowledged: Callable[[int], None]) -> None:
         self.disk = Disk()
         self.note: PersistedReplicaState = "new"
+        self.is_shut_down = self.has_markers = False
         self.peer, self.secret = self, ""
         self._broken, self._acknowledged = broken, acknowledged
         self._reset()
@@ -84,6 +85,10 @@ class FakeDevice(DrbdDevice):
         self.gives_up = self.was_connected = False
         self.write: Write | None = None
         self.has_new_properties = False
+        self.cached = set[int]()
+        """The writes of the peer that are only in the volatile cache of the disk."""
+        self.unconfirmed = set[int]()
+        """The writes whose flush the peer has not confirmed yet. DRBD acknowledges them without waiting for that."""
 
     # ---------------------------------------------------------------- what the kernel does by itself
 
@@ -99,15 +104,24 @@ class FakeDevice(DrbdDevice):
     def lose_power(self) -> None:
         if self.is_primary:
             self._crash()
+        self.has_markers = False
+        self.disk.blocks -= self.cached
+        self.disk.noted |= self.unconfirmed
         self._reset()
+
+    def flush(self) -> None:
+        """Empty the cache of the disk, as the peer has asked, and confirm that."""
+        self.cached.clear()
+        if self.has_link and self.has_disk:
+            self.peer.unconfirmed.clear()
 
     def _crash(self) -> None:
         self.disk.has_crashed_as_primary = True
         if self.write is not None:  # the activity log
             self.disk.noted.add(self.write.number)
 
-    def lose_disk(self, *, is_noted: bool) -> None:
-        """Let the disk fail. Without `is_noted`, the handler comes too late."""
+    def lose_disk(self, *, is_noted: bool, tells_peer: bool = True) -> None:
+        """Let the disk fail. Without `is_noted`, the handler comes too late. DRBD tells the peer only after it."""
         self.disk.fails = True
         if not self.has_disk:
             return
@@ -117,7 +131,8 @@ class FakeDevice(DrbdDevice):
         is_only_copy = self.is_alone and self.peer_disk != "UpToDate"
         if is_noted and not is_only_copy and self._broken is not Broken.FAILURE_FORGOTTEN:
             self.note = "failed"
-        if self.has_link:  # no handler is asked
+        if self.has_link and tells_peer:  # no handler is asked
+            self.peer.cached.clear()  # each write of the metadata flushes the disk
             self.connection = self.peer.connection = "Connected"
             self.peer.peer_disk = "Diskless"
             is_up_to_date = self.peer.disk.metadata is not None and self.peer.disk.metadata.is_up_to_date
@@ -126,6 +141,8 @@ class FakeDevice(DrbdDevice):
 
     def lose_peer(self, connection: str = "WFConnection") -> None:
         was_connected, self.connection = self.is_connected, connection
+        self.disk.noted |= self.unconfirmed
+        self.cached, self.unconfirmed = set(), set()
         if was_connected and self.peer_disk != "Inconsistent":
             self.peer_disk, self.is_frozen = "DUnknown", self.is_primary
             goes_on = self.is_alone if self.has_disk else self._broken is Broken.NO_FREEZE_WITHOUT_DISK
@@ -212,7 +229,10 @@ class FakeDevice(DrbdDevice):
             if reaches_peer and self.has_link and self.peer.has_disk:
                 self.peer.disk.blocks.add(write.number)
                 write.is_remote = self.has_disk or self.peer_disk == "UpToDate"
-                if not self.has_disk:
+                if self.has_disk:  # otherwise no rule could save a write that the only disk loses from its cache
+                    self.peer.cached.add(write.number)
+                    self.unconfirmed.add(write.number)
+                elif self.peer.peer_disk == "Diskless":
                     self.peer.disk.noted.add(write.number)
         else:
             self.finish_write()
@@ -313,16 +333,25 @@ class FakeDevice(DrbdDevice):
             self.note = state
 
     @override
+    async def has_crashed(self) -> bool:
+        await Turn()
+        return not (self.has_markers or self.is_shut_down or self._broken is Broken.CRASH_FORGOTTEN)
+
+    @override
     async def up(self) -> None:
         await self._use_disk()
         assert not self.is_up
-        self.is_up = self.has_disk = True
+        self.is_up = self.has_disk = self.has_markers = True
+        self.is_shut_down = False
         self.disk.change(size_bytes=DiskContent(size_bytes=SIZE_BYTES).usable_bytes)
 
     @override
     async def down(self) -> None:
         await Turn()
         self.abort()
+        await Turn()
+        if self.has_markers:
+            self.is_shut_down, self.has_markers = True, False
 
     @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:

@@ -186,6 +186,7 @@ class Node:
             highest=max(order, previous.highest),
             complete=self._is_complete and (position is not None or fits),
             is_exact=position is not None,
+            has_crashed=position is not None and position.has_crashed,
             fits=fits,
         )
         if self.owns(seen) and (seen.phase == "stop" or (self.database.record.data and not status.complete)):

@@ -10,8 +10,12 @@ import itertools
 import random
 from collections.abc import Callable
 
+from quorate.core.replication.crashed_replicas import (
+    crashed_nodes,
+    missing_reports_after_crashes,
+    without_crashed_replicas,
+)
 from quorate.core.replication.primary_election import (
-    missing_position_reports,
     most_advanced_node,
     reported_positions,
     with_new_primary,
@@ -29,6 +33,10 @@ class Violation(AssertionError):
     """A promise was broken."""
 
 
+class _WaitsForPerson(Violation):
+    """One disk has failed, and the node of the other has crashed. Nobody can know if that disk has every write."""
+
+
 class World:
     """One run."""
 
@@ -37,8 +45,11 @@ class World:
         self.database = Database()
         self.acknowledged: set[int] = set()
         self.scenario: list[str] = []
+        self.waits_for_person = False
         self.choices = self.equal_starts = 0
-        self._is_cut = self._disk_has_failed = self._is_failure_unnoted = False
+        self._is_cut = self._disk_has_failed = False
+        self._keeps_power: Node | None = None
+        """The only node that can tell which disk lacks a write."""
         devices = {n: FakeDevice(broken, functools.partial(self._acknowledged, n)) for n in (1, 2)}
         devices[1].peer, devices[2].peer = devices[2], devices[1]
         self.nodes = {n: Node(n, self.database, device, broken) for n, device in devices.items()}
@@ -48,6 +59,7 @@ class World:
         faults: list[Callable[[Node], None]] = [
             *(self._switch_power, self._end_lease, self._pause, self._cut_off, self._cut_link),
             *(self._drop_connection, self._give_up_owner, self._move, self._move, self._fail_disk),
+            *(self.fail_disk_unnoted, self.black_out),
         ]
         try:
             chosen = self._chance.sample(faults, self._chance.randint(2, len(faults)))  # few kinds meet more often
@@ -59,6 +71,8 @@ class World:
                 self.scenario.append(f"{fault.__name__} {node.number}")
                 fault(node)
             self.recover()
+        except _WaitsForPerson:
+            self.waits_for_person = True
         finally:
             for node in self.nodes.values():
                 node.close()
@@ -72,13 +86,20 @@ class World:
         for _ in range(CALM_STEPS // 10):
             self.steps(10)
             if self._is_healthy:
-                self._disk_has_failed = self._is_failure_unnoted = False
+                self._disk_has_failed, self._keeps_power = False, None
                 return
+        if self._disk_has_failed and any(status.has_crashed for status in self.database.statuses.values()):
+            raise _WaitsForPerson
         raise Violation(f"a person must act: {self.scenario} {self.database}")
 
     @property
+    def owner(self) -> Node:
+        """The node that the assignment names."""
+        return self.nodes[self.database.assignment.owner]
+
+    @property
     def _is_healthy(self) -> bool:
-        owner = self.nodes[self.database.assignment.owner]
+        owner = self.owner
         both = DurabilityRecord(primary=owner.number, setting=CommitQuorum(members=(3 - owner.number,), copies=1))
         statuses = [node.device.status() for node in self.nodes.values()]
         is_in_sync = owner.device.has_link and all(status is not None and status.is_in_sync for status in statuses)
@@ -117,6 +138,7 @@ class World:
         elif self._reaches_peer(node):
             device.meet()
             device.copy()
+            device.flush()
             status, is_quiet = device.status(), device.write is None and device.peer.write is None
             if status and status.is_in_sync and is_quiet and device.disk.blocks != device.peer.disk.blocks:
                 raise Violation(f"the disks are in sync, but differ: {self.scenario}")
@@ -133,11 +155,13 @@ class World:
                 database.assignment = with_phase(now, phase="choose")
         else:
             positions = reported_positions(database.statuses, record, now.number)
-            # Decision 0267 leaves it open that a primary has not noted its failure, and that its standby is late.
-            is_patient = self._is_failure_unnoted or self._chance.random() < 0.9
-            if not missing_position_reports(record, positions) and (3 - now.owner in positions or not is_patient):
+            is_patient = self._chance.random() < 0.9
+            crashed = crashed_nodes(database.statuses, record, positions)
+            missing = missing_reports_after_crashes(record, positions, crashed)
+            if not missing and (3 - now.owner in positions or not is_patient):
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
+                positions = without_crashed_replicas(record, positions, crashed) or positions
                 positions = without_discarded_replicas(record, positions)
                 chosen = most_advanced_node(positions, [now.to])
                 self.choices += 1
@@ -149,10 +173,45 @@ class World:
     # ---------------------------------------------------------------- faults
 
     def _switch_power(self, node: Node) -> None:
-        if node.is_on:
+        stays_off = node.is_on and self._chance.random() < 0.5
+        self.reboot(node)
+        node.is_on = not stays_off
+
+    def reboot(self, node: Node) -> None:
+        """Let a node lose power, and start it again."""
+        if node.is_on and node is not self._keeps_power:
             node.device.lose_power()
             node.restart()
-        node.is_on, node.is_paused = not node.is_on or self._chance.random() < 0.5, False
+        node.is_on, node.is_paused = True, False
+
+    def black_out(self, survivor: Node) -> None:
+        """Let both nodes lose power just after a write. Only one of them returns."""
+        self._write_now()
+        for node in self.nodes.values():
+            self.reboot(node)
+            node.is_on = node is survivor
+
+    def fail_disk_unnoted(self, node: Node, *, tells_peer: bool | None = None) -> None:
+        """Let a disk miss an acknowledged write. Its node loses power before it notes that, and the disk recovers."""
+        if self._disk_has_failed or not self._is_healthy or not all(one.is_on for one in self.nodes.values()):
+            return
+        self._disk_has_failed = True
+        if tells_peer is None:
+            tells_peer = not node.device.is_primary or self._chance.random() < 0.5
+        self._write_now()
+        self.owner.device.write = self.owner.device.write or Write(next(self._numbers))
+        node.device.lose_disk(is_noted=False, tells_peer=tells_peer)
+        self._write_now()
+        self.reboot(node)
+        node.device.disk.fails = False
+        self._keeps_power = None if tells_peer else self.nodes[3 - node.number]
+
+    def _write_now(self) -> None:
+        node = self.owner
+        if node.takes_writes and node.device.is_primary and not node.is_paused:
+            node.device.write = node.device.write or Write(next(self._numbers))
+            for _ in range(3):
+                node.device.advance_write(reaches_peer=self._reaches_peer(node))
 
     def _end_lease(self, node: Node) -> None:
         if not node.is_paused:
@@ -191,15 +250,9 @@ class World:
         if device.is_primary and device.write is None and self._chance.random() < 0.5:  # a write waits for the peer
             device.write = Write(next(self._numbers))
             device.advance_write(reaches_peer=False)
-        self._is_failure_unnoted = loses_power = device.is_primary and self._chance.random() < 0.5
-        device.lose_disk(is_noted=not loses_power)
-        if device.is_primary and not loses_power and self._chance.random() < 0.3:
+        device.lose_disk(is_noted=True)
+        if device.is_primary and self._chance.random() < 0.3:
             device.lose_peer()
-        elif loses_power:  # before the handler has run, but after another write
-            device.write = device.write or Write(next(self._numbers))
-            for _ in range(2):
-                device.advance_write(reaches_peer=self._reaches_peer(node))
-            self._switch_power(node)
         elif self._chance.random() < 0.3 and not device.is_primary:
             self._switch_power(node)
             device.disk = Disk()  # a person has replaced it
@@ -209,7 +262,8 @@ class World:
     def _acknowledged(self, writer: int, number: int) -> None:
         self.acknowledged.add(number)
         is_recorded = any(one.primary == writer and not one.setting.copies for one in self.database.record.durability)
-        if number not in self.nodes[3 - writer].device.disk.blocks and not is_recorded and not self._disk_has_failed:
+        is_sent = number in self.nodes[3 - writer].device.disk.blocks | self.nodes[writer].device.unconfirmed
+        if not is_sent and not is_recorded and not self._disk_has_failed:
             raise Violation(f"node {writer} has acknowledged write {number} alone, without a record: {self.scenario}")
         for node in self.nodes.values():
             self._check_primary(node)
