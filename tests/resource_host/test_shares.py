@@ -179,6 +179,37 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_immediately(node
 
 @pytest.mark.needs("nfs", "samba", "procps")
 @pytest.mark.root
+def test_file_that_a_samba_share_has_acknowledged_survives_a_power_loss(node, tmp_path) -> None:
+    bring_online(node.service, node.samba())
+    subprocess.run(("sync", "-f", node.disk), check=True)
+    assert "written" in node.samba_client("games%a $x'y")
+
+    left = shutil.copy(tmp_path / "image", tmp_path / "left")  # the disk, without the page cache of its file system
+
+    subprocess.run(("e2fsck", "-p", "-E", "journal_only", left), check=True)
+    found = subprocess.run(("debugfs", "-R", "cat /files/written", left), capture_output=True, check=True)
+    assert found.stdout == Path(__file__).read_bytes()
+
+
+@pytest.mark.needs("nfs", "samba", "procps")
+@pytest.mark.root
+def test_samba_share_encrypts_unasked_and_still_serves_guests_and_older_clients(node) -> None:
+    def log_of_client(*words) -> str:
+        done = node.run("smbclient", "//127.0.0.1/files", "-d", "11", *words, "-c", "ls")
+        assert done.returncode == 0, done.stdout
+        return done.stdout + done.stderr
+
+    bring_online(node.service, node.samba())
+    assert "Decrypted SMB2 message" in log_of_client("-U", "games%a $x'y")
+    assert "Decrypted SMB2 message" not in log_of_client("-U", "games%a $x'y", "--max-protocol=SMB2_10")
+    node.service.send(Offline("r", 1))
+    node.service.state(ReportedState.OFFLINE)
+    bring_online(node.service, node.samba(guests=True), 2)
+    assert "Decrypted SMB2 message" not in log_of_client("-U", "unknown%")
+
+
+@pytest.mark.needs("nfs", "samba", "procps")
+@pytest.mark.root
 def test_samba_share_gives_unauthenticated_clients_no_details_and_no_password_tries(node: Node) -> None:
     node.run("ip", "address", "add", f"{ADDRESS}/32", "dev", "lo")
     bring_online(node.service, node.samba(clients=["198.51.100.0/24"]))

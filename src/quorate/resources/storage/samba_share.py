@@ -123,6 +123,8 @@ class SambaShare(FileShare):
             "server role = standalone server",
             f"smb ports = {settings.port}",
             "disable netbios = yes",
+            # A guest has no key. `required` would refuse clients without SMB 3.
+            f"server smb encrypt = {'if_required' if settings.guests else 'desired'}",
             "load printers = no",
             "printcap name = /dev/null",
             "disable spoolss = yes",
@@ -145,6 +147,7 @@ class SambaShare(FileShare):
         lines += [
             f"[{settings.share_name}]",
             f"path = {settings.directory}",
+            "sync always = yes",  # SMB clients do not flush a file that they close, nor repeat a lost write
             f"read only = {'yes' if settings.read_only else 'no'}",
             f"guest ok = {'yes' if settings.guests else 'no'}",
         ]
