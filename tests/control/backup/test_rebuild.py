@@ -9,6 +9,7 @@ import click
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
+from control.backup.test_restore import elsewhere
 from quorate.cli.cluster_rebuild import read_rebuild
 from quorate.client import open_cluster
 from quorate.core.alerts.cluster_alerts import alert_for_problem, due_notifications
@@ -98,6 +99,20 @@ def test_fence_device_counts_only_after_a_test_that_follows_the_confirmation(lin
     assert not fence_levels(line.world.view, 2)
     line.run("fence", "test", "pdu")
     assert fence_levels(line.world.view, 2)
+
+
+def test_fence_device_from_the_backup_of_another_cluster_counts_only_after_a_test(tmp_path, backup) -> None:
+    """It points at a machine of that cluster, which may be in production."""
+    (foreign := tmp_path / "foreign.tar").write_bytes(elsewhere(backup.read_bytes()))
+    with command_line(tmp_path) as line:
+        line.run("fence", "create", "own", "--agent", "fence_twin", "--node", "node1=1")
+        restore = ("cluster", "restore", str(foreign), "--yes", "--skip", "fence_device/own")
+        line.run(*restore, "--passphrase-file", str(backup.with_name("phrase")))
+        assert fence_levels(line.world.view, 1)
+        assert not fence_levels(line.world.view, 2)
+        line.world.agents.plugs = {"2": True}
+        line.run("fence", "test", "pdu")
+        assert fence_levels(line.world.view, 2)
 
 
 @pytest.mark.slow

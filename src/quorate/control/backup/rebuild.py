@@ -9,6 +9,7 @@ from collections.abc import Iterable
 
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit
+from quorate.core.fencing.targets import tested_form
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -31,21 +32,39 @@ def not_new_problems(view: ClusterView) -> list[Problem]:
 
 
 def begin_rebuild(view: ClusterView, hold: RebuildHold, change_context: ChangeContext) -> Transaction[ChangeResult]:
-    """Put a new cluster on hold, and require a new test of every fence device. Raises Refused if it is not new."""
+    """Put a new cluster on hold. Raises Refused if it is not new."""
     cluster, known = cluster_record(view).record, view.cluster_intent
     if problems := not_new_problems(view):
         raise Refused(problems)
     intent = replace(known.record if known is not None else ClusterIntent(), rebuild_hold=hold)
-    nodes = view.nodes.values()
     change = Transaction(
-        (unchanged_guard(keys.INTENT_CLUSTER, known), *(unchanged_guard(key_of(one.record), one) for one in nodes)),
-        (
-            put(keys.INTENT_CLUSTER, intent),
-            *(put(key_of(one.record), replace(one.record, tested_fence_devices=())) for one in nodes),
-        ),
+        (unchanged_guard(keys.INTENT_CLUSTER, known),),
+        (put(keys.INTENT_CLUSTER, intent),),
         ChangeResult(id=cluster.id, name=cluster.name),
     )
     return with_audit(change, change_context, "rebuild", "cluster")
+
+
+def require_fence_tests(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
+    """Let each fence device that is created or changed from now on count only after a test.
+
+    The devices in the backup of another cluster point at the machines of that cluster.
+    """
+    cluster, devices = cluster_record(view).record, [known.record for known in view.fence_devices.values()]
+    nodes = [known for known in view.nodes.values() if known.record.tested_fence_devices is None]
+
+    def with_current_devices(spec: NodeSpec) -> NodeSpec:
+        forms = tuple(tested_form(device, spec.node) for device in devices if str(spec.node) in device.plugs)
+        return replace(spec, tested_fence_devices=forms)
+
+    change = Transaction(
+        tuple(unchanged_guard(key_of(known.record), known) for known in nodes),
+        tuple(put(key_of(known.record), with_current_devices(known.record)) for known in nodes),
+        ChangeResult(id=cluster.id, name=cluster.name),
+    )
+    return (
+        with_audit(change, change_context, "restore", "cluster", "new fence devices need a test") if nodes else change
+    )
 
 
 def confirm_old_cluster_off(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from typing import Final, Literal
 
-from quorate.control.backup.rebuild import begin_rebuild, hold_for, not_new_problems
+from quorate.control.backup.rebuild import begin_rebuild, hold_for, not_new_problems, require_fence_tests
 from quorate.control.backup.restore_checks import BackupTypes, newer_backup_problems, step_problems
 from quorate.control.backup.restore_contents import BackupContents, read_contents
 from quorate.control.backup.restore_mapping import correct, map_to_cluster
@@ -49,7 +49,7 @@ from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import Value, encode, replace
-from quorate.model.kinds import NODE, RESOURCE, RESOURCE_TYPE
+from quorate.model.kinds import FENCE_DEVICE, NODE, RESOURCE, RESOURCE_TYPE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Put, unchanged_guard
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, should_group_be_online
@@ -131,6 +131,8 @@ async def restore(
         if request.rebuild:
             holding = new_change_context(context, author, reason)
             await execute(context, lambda view, change_context: begin_rebuild(view, hold, change_context), holding)
+        if request.rebuild or (not same and wanted.of(FENCE_DEVICE)):
+            await execute(context, require_fence_tests, new_change_context(context, author, reason))
         await _take_offline(context, previous, author, reason or "restore of a backup")
         await _restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_RESTORE_BATCHES):
