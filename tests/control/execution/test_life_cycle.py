@@ -254,17 +254,15 @@ async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: No
     await run(world, lambda v, o: groups.start_group(v, "web", o))
     await world.report_desired_states("web")
     done = await run(world, copy(world, "a", name="a2", properties={"command_line": "/bin/sleep 8"}))
-    assert [problem.code for problem in done.warnings] == ["checkpoint_shared"]
+    assert not done.warnings
     first, second = (world.view.find_resource(world.group_id("web"), name) for name in ("a", "a2"))
     assert first is not None
     assert second is not None
-    (point,) = second.checkpoints
+    assert not second.checkpoints, "each would overwrite the files of the other"
     assert (
         replace(second, id=first.id, name="a", checkpoints=first.checkpoints, stored_properties=first.properties)
         == first
     )
-    assert (point.path, point.secret) == ("/srv/a", True)
-    assert point.id != first.checkpoints[0].id
     assert second.properties == {**first.properties, "command_line": "/bin/sleep 8"}
     assert show_resource(world, "a2").desired_state == "offline"
     assert show_resource(world, "a").desired_state == "online"

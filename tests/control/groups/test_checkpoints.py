@@ -123,15 +123,16 @@ async def test_checkpoint_with_an_invalid_or_forbidden_path_is_refused(
     assert codes(caught) == {code}
 
 
-async def test_nested_checkpoint_is_refused_but_in_another_resource_it_is_a_warning(world: NodeInMemory) -> None:
+async def test_nested_checkpoint_is_refused_also_in_another_resource(world: NodeInMemory) -> None:
     await add(world, "/srv/site")
     with pytest.raises(Refused) as caught:
         await add(world, "/srv/site/state")
     assert codes(caught) == {"checkpoint_overlaps"}
     await make_resource(world, "two")
     request = NewCheckpoint(path="/srv/site/state")
-    done = await run(world, lambda v, o: checkpoints.add_checkpoint(v, "two", request, o))
-    assert [problem.code for problem in done.warnings] == ["checkpoint_shared"]
+    with pytest.raises(Refused) as caught:
+        await run(world, lambda v, o: checkpoints.add_checkpoint(v, "two", request, o))
+    assert codes(caught) == {"checkpoint_shared"}
 
 
 async def test_saved_content_is_deleted_with_its_checkpoint_resource_or_group(world: NodeInMemory) -> None:

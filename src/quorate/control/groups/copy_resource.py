@@ -1,4 +1,4 @@
-"""Copy a resource with its properties, checkpoints, possible owners and dependencies.
+"""Copy a resource with its properties, possible owners and dependencies.
 
 The resources that the original depends on are copied too, either on request or if the copy goes to another group. All
 copies are validated like new resources, and created in one transaction. They stay offline, so that the administrator
@@ -16,7 +16,6 @@ from quorate.control.execution.lookup import find_group, find_resource, guard_de
 from quorate.control.execution.per_node_properties import with_canonical_node_names, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import decrypt_resource_secrets
-from quorate.control.groups.checkpoints import add_checkpoint
 from quorate.control.groups.resource_definition import create_resource
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -28,7 +27,7 @@ from quorate.model.resources.dependency import format_dependency, referenced_res
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import parse_type_properties
 from quorate.model.resources.workload import ResourceSpec
-from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
+from quorate.schema.resources import CopyRequest, NewResource
 
 
 def copy_resource(
@@ -77,12 +76,6 @@ def copy_resource(
             )
             combined.add(change)
             warnings += change.result.warnings
-            for point in one.checkpoints:
-                checkpoint_context = replace(change_context, id=str(uuid5(UUID(made[one.id]), point.path)))
-                wanted = NewCheckpoint(path=point.path, secret=point.secret)
-                added = add_checkpoint(combined.view, made[one.id], wanted, checkpoint_context)
-                combined.add(added)
-                warnings += added.result.warnings
         except Refused as refused:
             problems += [problem for problem in refused.problems if problem not in problems]
             if one is not spec:

@@ -90,10 +90,14 @@ def _overlap(one: str, other: str) -> bool:
     return one == other or one.startswith(f"{other}/") or other.startswith(f"{one}/")
 
 
-def shared_path_warnings(view: ClusterView, spec: ResourceSpec, path: str) -> tuple[Problem, ...]:
-    """Warn if the path overlaps another resource's checkpoint, because the two could overwrite each other."""
+def shared_path_problems(view: ClusterView, spec: ResourceSpec, path: str, *, restores: bool) -> tuple[Problem, ...]:
+    """Refuse a path that overlaps another resource's checkpoint, because each would overwrite the other's files.
+
+    A backup from before this rule must still be restored, so a restore only warns.
+    """
+    report = warning if restores else error
     return tuple(
-        warning("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
+        report("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()
         for point in known.record.checkpoints
         if known.record.id != spec.id and _overlap(point.path, path)

@@ -15,7 +15,7 @@ from quorate.control.rules.checkpoints import (
     MAX_CHECKPOINTS_PER_RESOURCE,
     checkpoint_deletions,
     checkpoint_path_problems,
-    shared_path_warnings,
+    shared_path_problems,
 )
 from quorate.control.rules.dependencies import online_dependency_problems, resource_cycle_problems
 from quorate.control.rules.disk_conflicts import disk_conflict_problems
@@ -81,7 +81,7 @@ def _check_dependencies(plan: Plan, _before: ResourceSpec | None, after: Resourc
 def _check(plan: Plan, before: ResourceSpec | None, after: ResourceSpec) -> Iterator[Problem]:
     view, manifest = plan.wanted, plan.context.types.find(after.type)
     for point in (one for one in after.checkpoints if before is None or one not in before.checkpoints):
-        yield from shared_path_warnings(view, after, point.path)
+        yield from shared_path_problems(view, after, point.path, restores=plan.restores)
     if manifest is None:
         yield from (
             [warning("type_not_here", where="type", type=after.type, resource=view.full_name(after))]

@@ -259,7 +259,7 @@ def copy(
     r"""Copy a resource, with its properties and dependencies.
 
     The copy is offline, even if its group is online. If both resources would use the same address or directory, change
-    the properties of the copy before you start the copy. The copy has the same checkpoints, but not their saved files.
+    the properties of the copy before you start the copy. The copy has no checkpoints.
 
     \b
     Example:
