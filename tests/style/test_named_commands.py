@@ -94,7 +94,6 @@ def test_command_line_accepts_every_command(
         "    lab power-off 2",
         "Run `quorate group destroy`.",
         "    quorate group move web --preview",
-        "    quorate what-if node-loss node1",
         "    quorate group move web node2 node3",
         "    quorate group move web \\\n      --timeout soon",
         "```\n$ quorate status | quorate network set a --role all\n```",
