@@ -35,14 +35,18 @@ from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Severity
 from quorate.model.records import Put
 from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
-from quorate.model.resources.group_data import GroupData, StoredValue
+from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
+from quorate.model.resources.job_runs import JobRun, JobRuns, job_runs_key
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.node.daemon.resource_types import InstalledTypes
+from quorate.resources.scheduled_job import ScheduledJob
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup
 from quorate.schema.resources import ResourceChange
+from quorate.sdk.memory import MemoryContext, World
 from quorate.wire.backup_archive import read_archive, serialize_entries, sha256_hex, write_archive
 
 MEMBERSHIP_KEYS = (
@@ -213,6 +217,30 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
     await put_back(world, archive)
     found = {item.key: item.value for item in (await world.store.read(prefixes=(prefix,))).items}
     assert found == {saved["web"]: encode(new), saved["mail"]: encode(old)}
+
+
+async def test_restored_job_keeps_its_runs_and_repeats_none_that_has_begun_after_the_backup(world) -> None:
+    await make(world, "web")
+    own = next(iter(world.view.resources_of[world.group_id("web")]))
+    key, name, daily = keys.RESOURCE_DATA + own, job_runs_key(own), "@daily"
+    runs = (JobRun(due_s=1.0, node="node1", began_s=1.0, ended_s=2.0, result="done"),)
+    stored = StoredValue(value=encode(JobRuns(since_s=0.0, schedule=daily, runs=runs)), version=1)
+    await world.put((key, GroupData(keys={name: stored})))
+    archive = await kept(world)
+    await run(world, lambda v, o: delete_group(v, "web", o, with_resources=True))
+    await alone(world)
+    await put_back(world, archive)
+    given = {"schedule": daily, "command_line": "/bin/job", "user": "root", "max_delay_s": 2 * 86_400}
+    context = MemoryContext(resolve_properties(ScheduledJob.manifest, given), World())
+    values, name_here = context.stored_values.values, job_runs_key(context.resource_id)
+    values[name_here] = restored = read_group_data(await world.store.read(prefixes=(key,)), key).keys[name].value
+
+    await (job := ScheduledJob(context)).online()
+    while values[name_here] == restored:  # noqa: ASYNC110 - the fake reports no write
+        await asyncio.sleep(0)
+    await job.terminate()
+
+    assert decode(values[name_here], JobRuns, name).runs == runs
 
 
 async def test_restored_group_is_offline_unless_its_previous_state_is_requested(world: NodeInMemory) -> None:

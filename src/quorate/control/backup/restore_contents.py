@@ -20,6 +20,7 @@ from quorate.model.kinds import KINDS, RESOURCE, Kind, kind_of, kind_of_key, nam
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.database_jobs import BACKUP_WRITE_PERMISSION_KEY
 from quorate.model.resources.group_data import GroupData
+from quorate.model.resources.job_runs import JobRuns, job_runs_key
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, ResourceSpec
 
@@ -131,7 +132,13 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         kept = {
             name: one for name, one in stored.keys.items() if name != BACKUP_WRITE_PERMISSION_KEY
         }  # the original may still run
-        wanted.values[key.removeprefix(keys.RESOURCE_DATA)] = replace(stored, keys=kept)
+        own = key.removeprefix(keys.RESOURCE_DATA)
+        if (runs := kept.get(job_runs_key(own))) is not None:
+            # Later runs are unknown. As after a change of its schedule, the job must not catch up on one.
+            kept[job_runs_key(own)] = replace(
+                runs, value=encode(replace(decode(runs.value, JobRuns, key), schedule=""))
+            )
+        wanted.values[own] = replace(stored, keys=kept)
     elif key.startswith(keys.CHECKPOINT_DATA):
         wanted.chunks[key] = value
     elif key.startswith(keys.CHECKPOINT):
