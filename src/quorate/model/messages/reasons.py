@@ -33,6 +33,11 @@ REASONS: Final[Messages] = {
         "the group should be online on request, and {node} can take it",
         cause="The group was on hold because of a setting, and somebody brought it online.",
     ),
+    "checkpoint_unsaved": Message(
+        "checkpoint {subject:PATH} has changes that only {node} has",
+        cause="They could not be saved, so another node would get older files. The group stays until a node or a "
+        "resource fails. Solve the problem that the status or the node's log names, and use `quorate group move`.",
+    ),
     "by_number": Message(
         "{node} is one of several equally good nodes",
         cause="No placement rule prefers one of these nodes, so the one with the lowest number comes first.",

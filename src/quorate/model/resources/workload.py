@@ -402,6 +402,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """True while an address of the resource is missing, and is expected back (decision 0217)."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
+    unsaved_checkpoint: str = ""
+    """The path of a checkpoint that could not be saved after the resource had stopped. The daemon sets it."""
     waiting_properties: tuple[str, ...] = ()
     """Changed properties that take effect only when the online resource is next started."""
     processes: ProcessObservation | None = None
