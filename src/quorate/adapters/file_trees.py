@@ -10,6 +10,7 @@ through directory descriptors, and symlinks are never followed.
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import secrets
 import stat
@@ -192,16 +193,38 @@ def write_tree(root: Path, tree: FileTree) -> None:
 
     May raise OSError, TreeModifiedError. Idempotent: after an error, call it again.
     """
+    with locate_file(str(root), follow=False, create_parents=True) as location:
+        _put_tree(location.directory, location.name, tree)
+
+
+def set_tree_aside(root: Path, label: str) -> Path:
+    """Move `root` into a new directory beside it, which only root can read, and return the new path.
+
+    The directory is hidden, so that a pattern such as `conf.d/*` does not match it. May raise OSError, TreeTooLarge,
+    TreeModifiedError.
+    """
+    name = f".quorate-unsaved-{label}-{secrets.token_hex(2)}"
+    with locate_file(str(root), follow=False) as location, _private_directory(location.directory, name) as private:
+        try:
+            os.rename(location.name, location.name, src_dir_fd=location.directory, dst_dir_fd=private)
+        except OSError as problem:
+            if problem.errno not in {errno.EBUSY, errno.EXDEV}:
+                raise
+            # A mount point cannot be renamed, nor can a directory in the lower layer of an overlay.
+            _put_tree(private, location.name, read_tree(root, MAX_CHECKPOINT_KIB << 10))
+    return root.parent / name / root.name
+
+
+def _put_tree(directory: int, name: str, tree: FileTree) -> None:
     below: dict[str, dict[str, FileEntry]] = {}
     for entry in tree.entries:
         if entry.path:
-            parent, _, name = entry.path.rpartition("/")
-            below.setdefault(parent, {})[name] = entry
-    with locate_file(str(root), follow=False, create_parents=True) as location:
-        if tree.entries:
-            _put(location.directory, location.name, tree.entries[0], below)
-        else:
-            _remove(location.directory, location.name)
+            parent, _, own = entry.path.rpartition("/")
+            below.setdefault(parent, {})[own] = entry
+    if tree.entries:
+        _put(directory, name, tree.entries[0], below)
+    else:
+        _remove(directory, name)
 
 
 def _put(directory: int, name: str, entry: FileEntry, below: dict[str, dict[str, FileEntry]]) -> None:
@@ -276,13 +299,13 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 
 
 @contextlib.contextmanager
-def _private_directory(directory: int) -> Iterator[int]:
-    """Create a temporary subdirectory with mode 0700 for staging new files, and yield its file descriptor.
+def _private_directory(directory: int, name: str = "") -> Iterator[int]:
+    """Create a subdirectory with mode 0700, and yield its file descriptor. It is removed if it is empty afterwards.
 
     This prevents a symlink attack. Otherwise the owner of `directory` could move a new symlink, while root still owns
     it, to a place where root would follow it. May raise OSError, TreeModifiedError.
     """
-    name = f".quorate-{secrets.token_hex(6)}.partial"
+    name = name or f".quorate-{secrets.token_hex(6)}.partial"
     os.mkdir(name, 0o700, dir_fd=directory)
     try:
         opened = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=directory)
@@ -293,7 +316,8 @@ def _private_directory(directory: int) -> Iterator[int]:
             yield opened
         finally:
             with contextlib.suppress(OSError):
-                os.unlink(_NEW, dir_fd=opened)
+                if _is_temporary(name):
+                    os.unlink(_NEW, dir_fd=opened)
             os.close(opened)
     finally:
         with contextlib.suppress(OSError):

@@ -45,6 +45,7 @@ class Owner:
         self.wanted = True
         self.clock = 0.0
         context = GivenContext(world.view, world.store, node=node, root=path.parent / "root")
+        context.file_paths.checkpoints /= str(node)  # the nodes share only their keys
         secret = context.file_paths.secret_keys
         if not secret.exists():
             secret.parent.mkdir(parents=True)
@@ -320,3 +321,88 @@ async def test_without_store_a_resource_starts_only_under_the_same_assignment(
     await here.bring_online(2)
     assert len(here.given) == given
     assert "no majority" in here.failed[-1]
+
+
+def set_aside(path: Path) -> list[bytes]:
+    return [one.read_bytes() for one in sorted(path.parent.glob(f".quorate-unsaved-*/{path.name}"))]
+
+
+async def saved_on_node_1(world: NodeInMemory, path: Path) -> Owner:
+    here = await owner(world, path)
+    here.path.write_text("saved")
+    await here.bring_online(1)
+    await here.check()
+    return here
+
+
+async def changed_on_node_2(world: NodeInMemory, path: Path) -> None:
+    """Let node 2 save newer files on its own disk, and give the group back to node 1."""
+    await world.assign("web", 2, number=2, previous_owner=1)
+    second = await owner(world, path, node=2)
+    disk_of_node_1 = second.path.rename(path.with_name("other disk"))
+    await second.bring_online(2)
+    second.path.write_text("from node 2")
+    await second.check()
+    disk_of_node_1.replace(path)
+    await world.assign("web", 1, number=3, previous_owner=2)
+
+
+@pytest.mark.parametrize("unsaved", [b"the last second", b"x" * (2 << 20), None], ids=["small", "too large", "none"])
+async def test_restore_sets_files_aside_only_if_they_were_never_saved(
+    world: NodeInMemory, tmp_path: Path, unsaved: bytes | None
+) -> None:
+    path = tmp_path / "state"
+    await saved_on_node_1(world, path)
+    if unsaved is not None:
+        path.write_bytes(unsaved)
+    await changed_on_node_2(world, path)
+    rebooted = await owner(world, path)
+    await rebooted.bring_online(3)
+    assert rebooted.given[-1][1] == "from node 2"
+    assert set_aside(path) == ([unsaved] if unsaved is not None else [])
+
+
+@pytest.mark.parametrize("token", [1, 2], ids=["same assignment", "after a reboot"])
+async def test_edit_on_the_owner_of_an_offline_resource_is_used_and_saved(
+    world: NodeInMemory, tmp_path: Path, token: int
+) -> None:
+    path = tmp_path / "state"
+    await saved_on_node_1(world, path)
+    (before,) = world.view.checkpoints.values()
+    path.write_text("edited")
+    await world.assign("web", 1, number=token, previous_owner=token - 1)
+    here = await owner(world, path)
+    await here.bring_online(token)
+    await here.check()
+    (after,) = world.view.checkpoints.values()
+    assert (here.given[-1][1], set_aside(path)) == ("edited", [])
+    assert after.record.digest != before.record.digest
+
+
+async def test_edit_on_a_standby_is_kept_but_not_served(world: NodeInMemory, tmp_path: Path) -> None:
+    path = tmp_path / "state"
+    here = await saved_on_node_1(world, path)
+    path.write_text("half finished")
+    await world.assign("web", 1, number=3, previous_owner=2)
+    await here.bring_online(3)
+    assert (here.given[-1][1], set_aside(path)) == ("saved", [b"half finished"])
+
+
+@pytest.mark.parametrize("fault", ["none", "too large", "no store", "slow store"])
+async def test_last_save_tells_whether_it_has_failed(
+    world: NodeInMemory, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str
+) -> None:
+    path = tmp_path / "state"
+    here = await saved_on_node_1(world, path)
+    path.write_bytes(b"x" * (2 << 20 if fault == "too large" else 9))
+
+    class Failing:
+        async def commit(self, *_: object, **__: object) -> object:
+            if fault == "slow store":
+                await asyncio.Event().wait()
+            raise StoreUnavailable("no majority")
+
+    if "store" in fault:
+        monkeypatch.setattr(checkpoint_keeper, "FINAL_SAVE_TIMEOUT_S", 0.2)
+        here.keeper._writer._store = Failing()
+    assert await here.keeper.save_last_changes(here.spec) == ("" if fault == "none" else str(path))

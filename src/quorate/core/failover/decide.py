@@ -52,6 +52,7 @@ from quorate.core.failover.primary import (
 )
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.failover.unreadable import unreadable_record_wait, without_unreadable
+from quorate.core.failover.unsaved_checkpoints import stay_with_unsaved_checkpoints
 from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
@@ -92,6 +93,7 @@ def _decide_stored_group(
     if known.record.phase == "choose":
         return choose_primary(placement_state, group, known.record, decision_time)
     result = _decide_placed_group(placement_state, group, known.record, decision_time)
+    result = stay_with_unsaved_checkpoints(placement_state.view, known.record, result, decision_time)
     return insert_primary_election(placement_state.view, group, known.record, result)
 
 

@@ -47,7 +47,7 @@ def decide_move(
     if move.starts:
         why = Reason(code="start_requested", node=current.owner, subject=move.author, detail=move.reason)
     if move.cancels:
-        return _finish_without_move(current, move, (Reason(code="move_cancelled", subject=move.author),))
+        return finish_without_move(current, move, (Reason(code="move_cancelled", subject=move.author),))
     found: Reason | None = None
     chosen = Reason(code="named_by_request", node=move.to)
     target = move.to
@@ -69,7 +69,7 @@ def decide_move(
         )
         return result_from_assignment(on_hold, current.owner, finishes_move=move)
     if found is not None or target == current.owner:
-        return _finish_without_move(current, move, (why, found or Reason(code="already_there", node=target)))
+        return finish_without_move(current, move, (why, found or Reason(code="already_there", node=target)))
     # Block the failback to the preferred owners until they restart. Otherwise it would undo this move.
     stay = tuple(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
@@ -120,7 +120,8 @@ def move_off_unsuitable_owner(
     return result_from_assignment(made, current.owner, best.node)
 
 
-def _finish_without_move(current: Assignment, move: GroupMoveRequest, reasons: tuple[Reason, ...]) -> DecisionResult:
+def finish_without_move(current: Assignment, move: GroupMoveRequest, reasons: tuple[Reason, ...]) -> DecisionResult:
+    """End a move request, and leave the group as it is."""
     return result_from_assignment(
         replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move
     )

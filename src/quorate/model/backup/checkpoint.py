@@ -53,6 +53,17 @@ class CheckpointState(Value, frozen=True, kw_only=True):
         return max(self.chunks, self.begun_chunks)
 
 
+class SyncedFiles(Value, frozen=True, kw_only=True):
+    """A node's record of the files that it last saved or restored. Other content at the path exists only there."""
+
+    stored: str = ""
+    """The `CheckpointState.digest` of the saved copy."""
+    local: str = ""
+    """The SHA-256 digest of the node's files. After a restore, they can have further attributes, such as a label."""
+    token: int = 0
+    """The number of the group's assignment."""
+
+
 class FileEntry(Value, frozen=True, kw_only=True):
     """One file, directory or symlink. `path` is relative to the checkpoint, and empty for its root."""
 

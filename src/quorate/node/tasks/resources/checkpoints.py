@@ -4,9 +4,10 @@
 
 - While the resource is online, the task checks its files every `CHECK_INTERVAL_S`, and saves any changes.
 - Before the resource starts, the task restores its files. The start proceeds only if this node still owns the group and
-  has a lease. After a restart on the same node, local files with unsaved changes are kept.
+  has a lease. Changes that were never saved are not overwritten. They are used if the group has not left the node
+  since; otherwise they are set aside.
 - After the resource has stopped, the task saves its files once more. The node reports the stop only after that save, or
-  after `FINAL_SAVE_TIMEOUT_S`, so that no other node starts the resource too early.
+  after `FINAL_SAVE_TIMEOUT_S`, so that no other node starts the resource too early. The report says if it failed.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
 """
@@ -20,11 +21,18 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.file_trees import TreeModifiedError, TreeTooLarge, read_tree, tree_metadata, write_tree
+from quorate.adapters.file_trees import (
+    TreeModifiedError,
+    TreeTooLarge,
+    read_tree,
+    set_tree_aside,
+    tree_metadata,
+    write_tree,
+)
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.group_run import BringOnline
-from quorate.model.backup.checkpoint import Checkpoint, CheckpointState, FileTree
-from quorate.model.base import MutableState, field
+from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState, FileTree, SyncedFiles
+from quorate.model.base import CorruptData, MutableState, decode, encode, field, replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -43,6 +51,7 @@ RESTORE_READ_TIMEOUT_S: Final = 15.0
 RETRY_INTERVAL_S: Final = 0.2
 CHECKPOINT_UPLOAD_BYTES_PER_S: Final = 100_000
 """The average upload rate limit per checkpoint, so that a large, often changing one does not fill etcd's history."""
+_UNREADABLE: Final = "unreadable"
 
 
 class _WatchedTree(MutableState):
@@ -57,6 +66,7 @@ class _WatchedTree(MutableState):
     not_before_s: float = 0.0
     is_unsaved: bool = False
     """True if the last check found a change that is not in the store."""
+    synced: SyncedFiles | None = None
 
 
 class CheckpointTask:
@@ -138,7 +148,7 @@ class CheckpointTask:
             self._on_not_sent(command.spec, "")
 
     async def _restore(self, command: BringOnline, checkpoint: Checkpoint) -> None:
-        resource_id, path = command.spec.id, Path(checkpoint.path)
+        resource_id = command.spec.id
         watched = self._watch(resource_id, checkpoint)
         async with watched.lock:
             try:
@@ -153,19 +163,53 @@ class CheckpointTask:
                     detail=f"{checkpoint.path} is not changed, because the cluster database cannot be read",
                 )
                 return
-            if watched.is_unsaved and watched.token == command.token and _same_content(watched.state, stored.state):
-                log.info(
-                    "checkpoint", detail=f"{checkpoint.path} is not changed, because it is newer than the saved files"
-                )
-                return
             if stored.state.chunks:
-                packed = await in_thread(self._cipher.decrypt, stored, resource_id, checkpoint)
-                tree = await in_thread(unpack_tree, packed, checkpoint.path)
-                await watched.disk.run(lambda: write_tree(path, tree))
-                with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
-                    watched.metadata = await watched.disk.run(lambda: tree_metadata(path))
+                await self._write_stored(command, checkpoint, watched, stored)
             watched.token = command.token
             watched.state = Versioned(stored.state, stored.revision) if stored.revision is not None else None
+
+    async def _write_stored(
+        self, command: BringOnline, checkpoint: Checkpoint, watched: _WatchedTree, stored: StoredCheckpoint
+    ) -> None:
+        """Give the path the stored files, without destroying changes that only this node has."""
+        path, record = Path(checkpoint.path), self._record_path(command.spec, checkpoint)
+        synced = watched.synced or await watched.disk.run(lambda: _read_synced(record))
+        packed = await in_thread(self._cipher.decrypt, stored, command.spec.id, checkpoint)
+        local = await watched.disk.run(lambda: _local_digest(path))
+        if local not in {"", synced.local, hashlib.sha256(packed).hexdigest()}:
+            assignment = self._view.assignments.get(command.spec.group)
+            came_from = assignment.record.previous_owner if assignment is not None else 0
+            has_stayed = synced.token == command.token or came_from == self._context.node
+            if has_stayed and synced.stored == stored.state.digest:
+                log.info("checkpoint", detail=f"{path} is not changed, because it is newer than the saved files")
+                await self._note_synced(record, watched, replace(synced, token=command.token))
+                return
+            label = self._context.wall_time()[:19].replace(":", "")
+            aside = await watched.disk.run(lambda: set_tree_aside(path, label))
+            log.warning("checkpoint", detail=f"{path} had changes that were never saved; they are now in {aside}")
+        tree = await in_thread(unpack_tree, packed, checkpoint.path)
+        await watched.disk.run(lambda: write_tree(path, tree))
+        with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
+            watched.metadata = await watched.disk.run(lambda: tree_metadata(path))
+        local = await watched.disk.run(lambda: _local_digest(path))
+        known = "" if local == _UNREADABLE else local
+        await self._note_synced(
+            record, watched, SyncedFiles(stored=stored.state.digest, local=known, token=command.token)
+        )
+
+    def _record_path(self, spec: ResourceSpec, checkpoint: Checkpoint) -> Path:
+        return self._context.file_paths.checkpoints / f"{spec.id}.{checkpoint.id}.json"
+
+    async def _note_synced(self, record: Path, watched: _WatchedTree, synced: SyncedFiles) -> None:
+        """Without the record, files are only set aside needlessly. So it needs no fsync, and an error is ignored."""
+
+        def write() -> None:
+            record.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            record.write_bytes(encode(synced))
+
+        watched.synced = synced
+        with contextlib.suppress(OSError):
+            await watched.disk.run(write)
 
     async def _read(self, resource_id: str, checkpoint: Checkpoint) -> StoredCheckpoint:
         end_s = self._now() + RESTORE_READ_TIMEOUT_S
@@ -177,12 +221,21 @@ class CheckpointTask:
                     raise
                 await asyncio.sleep(RETRY_INTERVAL_S)
 
-    async def save_last_changes(self, spec: ResourceSpec) -> None:
-        """Save a stopped resource's checkpoints one last time. Give up after `FINAL_SAVE_TIMEOUT_S`."""
+    async def save_last_changes(self, spec: ResourceSpec) -> str:
+        """Save a stopped resource's checkpoints one last time. Give up after `FINAL_SAVE_TIMEOUT_S`.
+
+        Return the path of a checkpoint that is not saved, or "".
+        """
+        unsaved = list(spec.checkpoints)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(FINAL_SAVE_TIMEOUT_S):
                 for checkpoint in spec.checkpoints:
                     await self._check_tree(spec, checkpoint, urgent=True)
+                    if not self._watch(spec.id, checkpoint).is_unsaved:
+                        unsaved.remove(checkpoint)
+        if unsaved:
+            log.warning("checkpoint", detail=f"the last changes of checkpoint {unsaved[0].path} are not saved")
+        return unsaved[0].path if unsaved else ""
 
     def _watch(self, resource: str, checkpoint: Checkpoint) -> _WatchedTree:
         made = self._watched.get((resource, checkpoint.id))
@@ -229,16 +282,17 @@ class CheckpointTask:
             raise TreeTooLarge(f"{checkpoint.path} is larger than {limit >> 10} KiB", len(packed))
         digest, content = await in_thread(self._cipher.encrypt, packed, spec.id, checkpoint)
         previous = await self._latest_record(spec.id, checkpoint, watched)
-        if previous is not None and previous.record.digest == digest and not previous.record.problem:
-            watched.state = previous
-            return True
-        wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
-        saved = await self._writer.save(spec.id, checkpoint.id, previous, wanted, content)
+        saved = previous
+        if previous is None or previous.record.digest != digest or previous.record.problem:
+            wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
+            saved = await self._writer.save(spec.id, checkpoint.id, previous, wanted, content)
+            watched.not_before_s = self._now() + len(content) / CHECKPOINT_UPLOAD_BYTES_PER_S
         watched.state = saved
-        watched.not_before_s = self._now() + len(content) / CHECKPOINT_UPLOAD_BYTES_PER_S
         assignment = self._view.assignments.get(spec.group)
         if saved is not None and assignment is not None:
             watched.token = assignment.record.number
+            synced = SyncedFiles(stored=digest, local=hashlib.sha256(packed).hexdigest(), token=watched.token)
+            await self._note_synced(self._record_path(spec, checkpoint), watched, synced)
         return saved is not None
 
     async def _latest_record(
@@ -265,8 +319,20 @@ class CheckpointTask:
             watched.state = await self._writer.record_problem(spec.id, checkpoint.id, previous, why, needed_limit_kib)
 
 
-def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointState) -> bool:
-    return stored.digest == (known.record.digest if known is not None else "")
+def _read_synced(record: Path) -> SyncedFiles:
+    try:
+        return decode(record.read_bytes(), SyncedFiles, str(record))
+    except OSError, CorruptData:
+        return SyncedFiles()
+
+
+def _local_digest(path: Path) -> str:
+    """Return the digest of the files at `path`: "" if there are none, and `_UNREADABLE` if none can be computed."""
+    try:
+        tree = read_tree(path, MAX_CHECKPOINT_KIB << 10)
+        return hashlib.sha256(pack_tree(tree)).hexdigest() if tree.entries else ""
+    except TreeTooLarge, TreeModifiedError, UnicodeError:
+        return _UNREADABLE
 
 
 # Encrypt the content of secret checkpoints before it is stored. Other checkpoints are stored unencrypted. The
