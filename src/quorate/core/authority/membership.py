@@ -98,6 +98,8 @@ class Membership:
         """True if this release supports the cluster's functional level. If not, the node leaves and stays out."""
         self.may_form = True
         """False if this node may only join an active cluster and must not form one (PreventQuorum)."""
+        self.awaits_site = False
+        """True while quorum may have been forced at a silent site (`core.quorum.returning_site`)."""
         self.links_up = True
         """False while network links are still coming up after a start. The node forms no cluster until then."""
         self._given_up = ""
@@ -363,6 +365,8 @@ class Membership:
                 purposes.RequestJoin(), (not_admitted,), (Put(keys.join_request_key(self.node), encode(request)),)
             )
         formation = self._tasks.formation
+        if self.awaits_site and formation.unsettled is None:
+            return
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)
         elif self.may_form:

@@ -25,5 +25,7 @@ class Observations(LocalValue):
     """The other nodes whose heartbeats say that their daemon has made no progress for a long time."""
     round_trips_ms: tuple[tuple[int, int, int], ...] = ()
     """(This node, another node, their round-trip time on the fastest network), only for distant nodes."""
+    awaited_nodes: tuple[int, ...] = ()
+    """The nodes of silent sites, for which this node waits before it forms the cluster or accepts a change."""
     ending_nodes: frozenset[int] = frozenset()
     """Nodes that have lost their lease and are stuck stopping their resources."""

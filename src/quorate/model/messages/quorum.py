@@ -186,6 +186,19 @@ PROBLEMS: Final[Messages] = {
         cause="In this model, only nodes vote.",
         remedy="give no storage, or choose node_and_disk_majority",
     ),
+    "other_site_silent": Message(
+        "the cluster does not start or accept changes, because it hears nothing from the site of {nodes}",
+        cause="All voters that run have rebooted. If quorum was forced at the other site meanwhile, groups would run "
+        "twice, and all changes here would be lost when the sites meet.",
+        remedy="start {nodes}, or repair the link. If you know that nobody has forced quorum there, run on a node of "
+        "this site: quorate cluster start --without-other-sites",
+        status=503,
+    ),
+    "site_wait_not_ended": Message(
+        "{file} cannot be written: {problem}",
+        cause="The command leaves this file for the node that runs on this machine.",
+        remedy="run the command as root, on a node that runs: systemctl start quorate",
+    ),
     "store_no_further_loss": Message(
         "the cluster does not survive the loss of another voter (voters up: {up} of {voters})",
         cause="If another node with a vote is lost, the others cannot renew their leases. All groups are then "

@@ -6,6 +6,7 @@ from quorate.core.authority.forced_epoch import peers_on_newer_timeline, peers_o
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
+from quorate.runtime import file_status
 from quorate.wire.sentinel_channel import MemberProgress, StopProcess
 
 
@@ -28,6 +29,11 @@ def stop_if_quorum_was_forced(context: NodeContext) -> bool:
     )
     context.saved_cluster_file.update(context.saved_cluster)
     return True
+
+
+def may_start_without_other_sites(context: NodeContext) -> bool:
+    """Return True if this node waits for a silent site, and a person has said that quorum was not forced there."""
+    return bool(context.view.observed.awaited_nodes) and file_status.exists(context.file_paths.without_other_sites)
 
 
 def split_brain_problems(context: NodeContext) -> list[Problem]:

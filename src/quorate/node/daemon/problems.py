@@ -16,6 +16,7 @@ from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.membership.versions import functional_level, incompatibility_reason
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
+from quorate.core.quorum.returning_site import silent_site_problems
 from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Problem, error
@@ -74,6 +75,7 @@ class LocalProblemCollector(LocalValue):
         )
         return (
             *split_brain_problems(self.context),
+            *silent_site_problems(self.context.view),
             *background.compaction.problems,
             *background.servers.problems(),
             *background.peer_reachability.problems(),

@@ -26,7 +26,7 @@ from quorate.node.daemon.decisions.outputs import (
     ReplicaCommand,
     StoreRequest,
 )
-from quorate.node.daemon.forced_quorum import stop_if_quorum_was_forced
+from quorate.node.daemon.forced_quorum import may_start_without_other_sites, stop_if_quorum_was_forced
 from quorate.node.daemon.hosts import HostConnections
 from quorate.node.log import log
 from quorate.node.store_client import execute_request
@@ -150,6 +150,7 @@ class RunLoop:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True
             self.spawn(self._exit_when_saved())
+        self._decisions.starts_without_other_sites |= may_start_without_other_sites(context)
         self._stepping, self._stepped_at = True, boot_time_s()
         try:
             self._decisions.step(self._stepped_at)

@@ -23,7 +23,7 @@ from quorate.runtime.command_lines import start_command_hint
 @click.option(
     "--force-quorum",
     is_flag=True,
-    help="Confirm that this node continues alone, with its own data. The command refuses to run without this option.",
+    help="Confirm that this node continues alone, with its own data.",
 )
 @click.option(
     "--without",
@@ -41,8 +41,16 @@ from quorate.runtime.command_lines import start_command_hint
     metavar="NAME",
     help="Name of the cluster, as a confirmation. By default, the command asks for the name.",
 )
+@click.option(
+    "--without-other-sites",
+    is_flag=True,
+    help="Confirm that nobody has forced quorum at the sites that this node does not hear, so that it stops waiting "
+    "for them. This forces nothing: the cluster still needs a majority.",
+)
 @local_command
-def start(session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str) -> None:
+def start(
+    session: Session, force_quorum: bool, without: tuple[str, ...], confirmed: str, without_other_sites: bool
+) -> None:
     r"""Start a cluster that has permanently lost its quorum.
 
     Run this command on the node with the newest data; `quorate status` names it. This node must be stopped. Changes
@@ -52,7 +60,8 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     twice (split brain). After the command, start this node: `systemctl start quorate`. A lost node that returns
     discards its own data and joins again.
 
-    If a majority can still be started, do not use this command: the cluster starts when its nodes start.
+    If a majority can still be started, do not force quorum: the cluster starts when its nodes start. If it waits for
+    another site after a power loss, use `--without-other-sites` instead, while this node runs.
 
     \b
     Example:
@@ -63,6 +72,10 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     from quorate.node.setup.force_quorum import force_quorum as force
     from quorate.node.setup.force_quorum_plan import build_force_quorum_plan
 
+    if without_other_sites:
+        if force_quorum or without or confirmed:
+            raise click.UsageError("--without-other-sites takes no other option: it does not force quorum")
+        return _stop_waiting_for_sites(session)
     if not force_quorum:
         raise Refused([error("force_quorum_missing")])
     file_paths = FilePaths.from_environment()
@@ -109,3 +122,14 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     echo(f"next: start this node: {start_command_hint()}")
     echo("the other nodes set their own data aside and join as soon as they hear this node")
     echo("start a lost node only while it can reach this node; otherwise it may run the groups a second time")
+
+
+def _stop_waiting_for_sites(session: Session) -> None:
+    marker = FilePaths.from_environment().without_other_sites
+    try:
+        marker.touch()
+    except OSError as problem:
+        raise Refused([error("site_wait_not_ended", file=marker, problem=problem.strerror)]) from problem
+    if session.as_json:
+        return session.print_json({"without_other_sites": True})
+    echo("this node does not wait for other sites until its next reboot; the cluster starts once it has a majority")

@@ -35,6 +35,7 @@ from quorate.core.membership.quarantine import SharedOutageTracker, failure_coun
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState, distant_peers
+from quorate.core.quorum.returning_site import awaited_nodes
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.timings.suspend_limits import SuspendLimitTracker, with_node_liveness
 from quorate.core.view.cluster_view import ClusterView
@@ -93,6 +94,8 @@ class DaemonStateMachine:
         self._settled: tuple[object, ...] | None = None
         """What the sentinel reported before the last step, if that step had nothing to do. Otherwise None."""
         self._shared_host_ready = self._keys_known = True
+        self.starts_without_other_sites = False
+        """True if a person has said that quorum was not forced at the silent sites."""
         self.hosts_ready = False
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
         self._host_expected_at = now + 3 * MAX_JOIN_DELAY_S  # a busy machine gets more time before a report
@@ -331,6 +334,7 @@ class DaemonStateMachine:
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
         self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
         self.view.observed = with_node_liveness(self.view, self.node, report)
+        self._await_silent_sites(report, now)
         self.membership.wall_s = self._wall_s()
         self.membership.should_keep_running = should_keep_running(self.view, self.node, self._wall_s())
         key_change = self.view.key_change
@@ -374,6 +378,13 @@ class DaemonStateMachine:
         self._settled = report.stable_fields() if self._has_nothing_to_do(report, now) else None
         if self._settled is not None:
             self._timeouts.clear()
+
+    def _await_silent_sites(self, report: SentinelReport, now: float) -> None:
+        is_free = self.starts_without_other_sites or (self.is_up and now < report.lease_until)
+        awaited = () if is_free else awaited_nodes(self.view, self.node, self.membership.boot_id, report.heard)
+        self.membership.awaits_site = bool(awaited)
+        if awaited != self.view.observed.awaited_nodes:
+            self.view.observed = replace(self.view.observed, awaited_nodes=awaited)
 
     @property
     def deadline(self) -> float | None:
