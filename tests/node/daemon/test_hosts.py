@@ -415,10 +415,11 @@ async def server_ends_during_its_last_save(node: Node) -> asyncio.Event:
     node.points = (Checkpoint(id="c", path="/srv/x"),)
     saving, saved = asyncio.Event(), asyncio.Event()
 
-    async def save_last_changes(spec: ResourceSpec) -> None:
+    async def save_last_changes(spec: ResourceSpec) -> str:
         assert spec.id == "server"
         saving.set()
         await saved.wait()
+        return "/srv/x"
 
     node.fleet.save_last_changes = save_last_changes
     await node.adopt()
@@ -437,6 +438,7 @@ async def test_end_of_a_resource_is_reported_after_its_last_checkpoint_is_saved(
         assert node.commands == [TakeOffline("server", 5, "moved", to=1)]
         saved.set()
         await until(lambda: TakeOffline("address", 5, "moved", to=1) in node.commands)
+        assert node.loop.runs["g"].resources["server"].flags.unsaved_checkpoint == "/srv/x"
 
 
 async def test_delayed_offline_report_is_dropped_if_the_host_reports_again(tmp_path: Path) -> None:

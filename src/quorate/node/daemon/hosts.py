@@ -78,7 +78,7 @@ class HostConnections:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._children: frozenset[str] = frozenset()
         self._group: asyncio.TaskGroup | None = None
-        self.save_last_changes: Callable[[ResourceSpec], Awaitable[None]] | None = None
+        self.save_last_changes: Callable[[ResourceSpec], Awaitable[str]] | None = None
         """The hook that saves a stopped resource's checkpoints before its stop is reported."""
         self.handle_program_request: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
         """The handler of programs' requests. It gets the name of the program's resource host."""
@@ -329,16 +329,16 @@ class HostConnections:
         self._delayed_reports.pop(resource, None)  # the new report replaces a delayed one
         known = self._decisions.view.resources.get(resource)
         spec = known.record if known is not None else None
-        report = partial(self._report_state, resource, state, detail, flags)
+        report = partial(self._report_state, resource, state, detail)
         if spec is None or not spec.checkpoints or state not in STOPPED_STATES or self.save_last_changes is None:
-            report()
+            report(flags)
         elif self._group is not None and self.all_reported() and self._decisions.runs_here(spec.group, resource):
             token = self._delayed_reports[resource] = object()
             _ = self._spawn(
-                self._report_after(self.save_last_changes(spec), token, resource, report), f"end of {resource}"
+                self._report_after(self.save_last_changes(spec), token, resource, report, flags), f"end of {resource}"
             )
         else:
-            report()
+            report(flags)
 
     def _on_request(self, host: str, message: RequestToCluster, reply: Callable[[ClusterResponse], None]) -> None:
         async def respond() -> None:
@@ -356,14 +356,19 @@ class HostConnections:
         return all(connection.has_reported for connection in self._connections.values())
 
     async def _report_after(
-        self, saving: Awaitable[None], token: object, resource: str, report: Callable[[], None]
+        self,
+        saving: Awaitable[str],
+        token: object,
+        resource: str,
+        report: Callable[[ResourceFlags], None],
+        flags: ResourceFlags,
     ) -> None:
-        await saving
+        flags = replace(flags, unsaved_checkpoint=await saving)
         if (
             self._delayed_reports.get(resource) is token
         ):  # otherwise there is a newer report, or the connection was lost
             del self._delayed_reports[resource]
-            report()
+            report(flags)
 
     def _report_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags) -> None:
         known = self._decisions.view.resources.get(resource)
