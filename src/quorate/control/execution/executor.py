@@ -19,6 +19,7 @@ from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_name, spec_to_dict
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.network.discovery import timings_of
+from quorate.core.quorum.returning_site import silent_site_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, decode, replace
@@ -191,6 +192,8 @@ async def _execute[A: Value](
     is_current = bool(read_keys)
 
     async def decide() -> Transaction[A]:
+        if problems := silent_site_problems(context.view):
+            raise TemporarilyRefused(Refused(problems))
         change = command(context.view, snapshot, change_context)
         if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
