@@ -75,14 +75,13 @@ groups:
   cache-clone:
     required_proof: fenced
     resources:
-      cache: {type: redis, acceptable_loss: any, pending_timeout_ms: 60000, properties: {port: 6380},
+      cache: {type: redis, pending_timeout_ms: 60000, properties: {port: 6380},
         secrets: [password]}
   state-clone:
     required_proof: fenced
     resources:
       state:
         type: ocf-replicated:heartbeat:Stateful
-        acceptable_loss: any
         properties: {start_timeout_ms: 60000, stop_timeout_ms: 60000, monitor_timeout_ms: 60000}
 fence_devices:
   pdu-level-2: {agent: fence_apc, plugs: {n1: 1}, parameters: {ip: 192.0.2.200}, secrets: [password], level: 2,

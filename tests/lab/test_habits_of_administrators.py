@@ -79,7 +79,6 @@ def test_type_is_under_control_after_the_commands_of_its_program(lab: Lab, name:
     # These machines have only cgroup v2, so Podman needs no help.
     prepare(lab, lab.machine(1), f"{case.preparation}\nrm -f /etc/containers/containers.conf")
     options = [word.replace(root, "") for word in options_of(name + case.member, Path(root, "run"))]
-    options += ("--set", "acceptable_loss=any") if name == "redis" else ()
     run_long(lab, "group", "create", "g")
     run_long(lab, "resource", "create", "r", "--group", "g", "--type", name + case.member, *options)
     run_long(lab, "group", "start", "g", "--wait")

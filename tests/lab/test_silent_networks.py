@@ -227,7 +227,7 @@ def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_le
 @pytest.mark.parametrize(("name", "program"), [("container", b"/bin/sleep\x009999"), ("redis", b"redis-server")])
 def test_type_keeps_its_process_during_a_network_outage(name: str, program: bytes, tmp_path: Path) -> None:
     """These types need prepared machines. A new lab ends the shared cluster, so this test is the last one."""
-    options = [*options_of(name, tmp_path), *(("--acceptable-loss", "any") if name == "redis" else ())]
+    options = options_of(name, tmp_path)
     with namespaced("silent") as scenario:
         lab = scenario.lab
         for machine in lab.plan.node_machines:

@@ -189,7 +189,7 @@ def test_postgresql_serves_elsewhere_if_the_unit_of_debian_has_its_port(lab: Lab
 
 def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
     shell(lab, 1, "umask 077; echo hush >/run/password")
-    with group(lab, "cache", "--redis --secret-file password=/run/password acceptable_loss=any"):
+    with group(lab, "cache", "--redis --secret-file password=/run/password"):
         lab.partition(3, "others")
         until("node3 is down", lambda: node_states(lab).get("node3") == "down", TIMEOUT_S)
         shell(lab, 3, "runuser -u redis -- redis-server --dir /var/lib/redis/quorate --port 7000 --daemonize yes")

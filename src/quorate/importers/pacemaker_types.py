@@ -241,8 +241,6 @@ def convert_promotable(
             report.mark_changed(element, warning("import_replicated_agent", name=name))
         case _:
             return None
-    if builder.manifest is not None and not builder.manifest.keeps_acknowledged_changes:
-        builder.draft.settings["acceptable_loss"] = "any"  # under Pacemaker, a failover could lose changes, too
     builder.report_missing(element)
     return builder
 

@@ -300,9 +300,7 @@ def _smb_share(answers: FormValues) -> tuple[NewResource, ...]:
 
 
 def _redis(answers: FormValues) -> tuple[NewResource, ...]:
-    """Return a Redis service's resources. They allow data loss on failover, as Redis replicates asynchronously."""
-    *first, server = _server(answers, "redis", _pick(answers, "password"))
-    return (*first, replace(server, common={**server.common, "acceptable_loss": "any"}))
+    return _server(answers, "redis", _pick(answers, "password"))
 
 
 def _parameter_words(answers: FormValues) -> list[str]:

@@ -318,10 +318,7 @@ def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str])
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
     scenario.cli(1, "group", "create", TEST_GROUP_NAME)
     scenario.cli(1, "resource", "create", "address", "--group", TEST_GROUP_NAME, *address)
-    loss = () if manifest.keeps_acknowledged_changes else ("--acceptable-loss", "any")
-    scenario.cli(
-        1, "resource", "create", "replicas", "--group", TEST_GROUP_NAME, "--type", manifest.name, *loss, *options
-    )
+    scenario.cli(1, "resource", "create", "replicas", "--group", TEST_GROUP_NAME, "--type", manifest.name, *options)
     scenario.cli(1, "group", "start", TEST_GROUP_NAME, "--wait", "--timeout", "50")  # reports why before it is killed
 
 

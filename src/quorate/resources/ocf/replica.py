@@ -6,8 +6,7 @@ Each node runs one replica, and one of the replicas is promoted. OCF agents have
   the replica that replicated from a primary most recently.
 - Agents cannot disconnect a replica from the old primary. So a replica can still receive changes from the old primary
   until a new one is promoted.
-- Agents do not report which writes were acknowledged. So a failover can lose writes, and the administrator must
-  explicitly allow that.
+- Agents do not report which writes were acknowledged. So a failover can lose the writes that a running standby lacks.
 """
 
 from __future__ import annotations
