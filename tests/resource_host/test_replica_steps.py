@@ -297,6 +297,13 @@ async def test_replica_keeps_its_data_for_a_failover_until_its_requested_resync_
         assert (report.fits, report.complete, report.request) == (True, True, "b")
 
 
+async def test_request_to_discard_unknown_data_is_done_with_the_first_resync(tmp_path: Path) -> None:
+    request = ReplicaRequest(id="a", number=2, rebuilds=True)
+    async with copying(tmp_path) as (take, _):
+        assert (await take(ReplicaStep("r", 2, "rebuild", "n1", request=request))).request == "a"
+        assert (await take(ReplicaStep("r", 2, "follow", "n1", request=request))).fits, "no second resync"
+
+
 @pytest.mark.slow
 async def test_resync_reports_its_progress_and_ends_when_its_primary_is_replaced(tmp_path: Path) -> None:
     async with copying(tmp_path) as (take, calls):

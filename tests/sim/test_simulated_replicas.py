@@ -42,6 +42,7 @@ def test_no_acknowledged_change_is_lost() -> None:
     seldom = ("another primary", "got a new copy", "disk put back", "waited for answers")
     assert all(counts[what] >= BLOCK // 5 for what in seldom), counts
     assert counts["accepted a loss"], counts
+    assert counts["discarded a diverged replica"], counts
     assert counts["went on by the setting"], counts
 
 

@@ -238,8 +238,9 @@ class ReplicaView(Value, frozen=True, kw_only=True):
     """The name of the node that has the replica."""
     role: ReplicaRole
     """`complete`: in sync with the primary. `asynchronous`: no commit waits for it. `catching_up`, `stalled`: it has a
-    full data set, but is behind. `incomplete`: it must be rebuilt. `answered`, `silent`: during a primary election, it
-    has or has not reported its position."""
+    full data set, but is behind. `incomplete`: it must be rebuilt. `diverged`: it may have changes that the primary
+    lacks, and is rebuilt only on request. `answered`, `silent`: during a primary election, it has or has not reported
+    its position."""
     lag: Lag | None = None
     """The replication lag, measured up to 5 s ago. None for the primary, and if it is unknown."""
     detail: str = ""

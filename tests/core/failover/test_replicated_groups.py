@@ -12,6 +12,7 @@ from decisions.small_cluster import SmallCluster
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext
 from quorate.control.groups.group import start_group
+from quorate.control.groups.replicas import rebuild_replica
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.core.authority import purposes
@@ -57,6 +58,7 @@ from quorate.model.resources.workload import (
 from quorate.node.daemon.decisions.group_owner import LocalGroupManager
 from quorate.node.daemon.decisions.outputs import ReplicaCommand
 from quorate.node.daemon.decisions.replicas import POSITION_REPORT_INTERVAL_S, ReplicaManager
+from quorate.schema.groups import ReplicaActionRequest
 from quorate.schema.nodes import ConfirmPowerOffRequest
 
 
@@ -200,6 +202,12 @@ class ReplicatedCluster(SmallCluster):
         change = start_group(self.view, "g", self._change_context("burnt down"), accept_loss=True)
         self.commit(change.guards, change.writes)
 
+    def rebuild(self, node: str) -> None:
+        """Let a person run `quorate replica rebuild g --node NODE`, and let the nodes do that."""
+        change = rebuild_replica(self.view, "g", ReplicaActionRequest(node=node), self._change_context(""))
+        self.commit(change.guards, change.writes)
+        self.run()
+
     def confirm_off(self, node: str) -> None:
         """Let a person confirm that a node is off."""
         request = ConfirmPowerOffRequest(name=node)
@@ -303,7 +311,7 @@ def test_accepted_loss_is_refused_until_the_previous_primary_has_certainly_ended
     assert "ann accepted the loss of changes that only missing replicas have: burnt down" in words
 
 
-def test_replica_that_returns_after_an_accepted_loss_gets_the_data_of_the_new_primary() -> None:
+def test_replica_that_returns_after_an_accepted_loss_can_get_the_data_of_the_new_primary() -> None:
     cluster = without_two_nodes()
     cluster.confirm_off("n1")
     cluster.accept_loss()
@@ -311,6 +319,8 @@ def test_replica_that_returns_after_an_accepted_loss_gets_the_data_of_the_new_pr
     cluster.up(3)
     cluster.up(1)
     cluster.run()
+    cluster.rebuild("n1")
+    cluster.rebuild("n3")
     assert cluster.view.assignments["g"].record.owner == 2
     assert len({state.position for state in cluster.replicas.values()}) == 1
     assert cluster.durability == (any_one_of(2, 1, 3),)
@@ -747,6 +757,8 @@ def test_loss_can_be_accepted_if_the_only_in_sync_replica_has_lost_its_data() ->
     assert "start the nodes" not in explanation
     cluster.accept_loss()
     cluster.run()
+    assert roles(cluster)[1:3] == ("diverged", "primary"), "its disk may only be unmounted"
+    cluster.rebuild("n1")
     assert cluster.durability == (any_one_of(2, 1),)
 
 
@@ -913,6 +925,7 @@ def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster.run()
     cluster.change(possible_owners=())
     cluster.run()
+    cluster.rebuild("n1")
     assert [state.data for state in cluster.replicas.values()] == ["data of 2"] * 3
 
 

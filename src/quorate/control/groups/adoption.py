@@ -12,6 +12,7 @@ from quorate.core.placement.filters import placement_requirements, violated_cons
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.core.replication.adoption import authoritative_data_number, format_data_set_id, with_authoritative_data
+from quorate.core.replication.divergence import is_diverged
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
@@ -51,7 +52,7 @@ def data_id_and_generation(view: ClusterView, spec: ResourceSpec) -> tuple[str, 
 def adopt_data(
     view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Declare one node's database authoritative. All other replicas are rebuilt from it when the group starts."""
+    """Declare one node's database authoritative. The other replicas are rebuilt from it, unless they have diverged."""
     spec, problems = database_resource_of(view, name), list[Problem]()
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
     if node is not None and node.node not in view.authority.up():
@@ -67,10 +68,12 @@ def adopt_data(
     if node is None or problems:
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
-    statuses = (one.record for one in view.replicas.get(spec.id, {}).values())
+    statuses = {number: one.record for number, one in view.replicas.get(spec.id, {}).items()}
+    before = known.record if known is not None else ReplicationRecord()
+    diverged = [one for one in view.nodes if known is not None and is_diverged(one, before, statuses.get(one))]
     wanted = AuthoritativeDataChoice(node=node.node, directory=request.directory)
     record = with_authoritative_data(
-        known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses
+        replace(before, diverged=dict.fromkeys(diverged, ())), wanted, view.nodes, statuses.values()
     )
     guards = (
         unchanged_guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),

@@ -1,11 +1,12 @@
 """Commands that restart or rebuild one replica while the primary keeps running.
 
-The commands only write a request to etcd. The replica's node executes the request.
+The commands only write a request to etcd. The replica's node executes the request. A rebuild is also the only way to
+discard the data of a diverged replica.
 """
 
 from __future__ import annotations
 
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put
 from quorate.control.execution.group_state import get_group_assignment
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import WaitCondition, WaitOutcome
@@ -15,10 +16,13 @@ from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import healthy_replicas, is_primary_running
+from quorate.core.replication.divergence import with_data_discarded
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
+from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.records import unchanged_guard
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.model.resources.workload import GroupSpec
 from quorate.model.text.formatting import humanize_identifier
@@ -58,6 +62,9 @@ def _request(
         raise Refused([error("replica_is_primary", where="node", group=group.name, node=node.name)])
     if replica.role in {"node_down", "incomplete"}:
         raise Refused([_unavailable_problem(view, group, node.node, replica, change_context.at_s)])
+    if replica.role == "diverged" and not rebuilds:
+        resource = view.resource_name(spec)
+        raise Refused([error("replica_diverged", where="node", resource=resource, group=group.name, node=node.name)])
     # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
     left = len(healthy_eligible_standbys(view, spec) - {node.node})
     if node.node in eligible_standbys(view, spec) and left < spec.required_standbys:
@@ -70,7 +77,7 @@ def _request(
         problems.append(warning("commits_will_wait", where="node", group=group.name))
     if rebuilds and change_context.preview:
         problems.append(warning("rebuild_replaces_data", where="node", group=group.name, node=node.name))
-    if rebuilds and not healthy_replicas(view, spec) - {node.node, assignment.owner}:
+    if rebuilds and replica.role != "diverged" and not healthy_replicas(view, spec) - {node.node, assignment.owner}:
         problems.append(warning("rebuild_of_last_replica", where="node", group=group.name, node=node.name))
     intent = view.intent(group.id)
     stored = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
@@ -78,6 +85,10 @@ def _request(
     verb = "rebuild-replica" if rebuilds else "restart-replica"
     detail = f"on {node.name}"
     change = change_group_intent(view, group, wanted, change_context, verb, operation=stored.id, detail=detail)
+    if replica.role == "diverged":  # unlike the request, this consent outlasts a failover
+        known, key = view.replication[spec.id], keys.REPLICATION + spec.id
+        discard = put(key, with_data_discarded(known.record, node.node))
+        change = replace(change, guards=(*change.guards, unchanged_guard(key, known)), writes=(*change.writes, discard))
     return replace(change, result=replace(change.result, warnings=tuple(problems)))
 
 

@@ -5,6 +5,8 @@ All inputs come from etcd, so every node gives the same result.
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.core.explain.commits import blocked_commits, eligible_standbys, missing_standbys
 from quorate.core.failover.replica_reports import replica_reports, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
@@ -15,6 +17,7 @@ from quorate.core.placement.replicas import (
     primary_status,
     replica_obstacle,
 )
+from quorate.core.replication.divergence import is_diverged
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
@@ -29,6 +32,8 @@ from quorate.model.resources.replication import (
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.model.text.formatting import join_names
+
+DIVERGED_NOTE: Final = "it may have changes that the primary lacks, and keeps them until you rebuild it"
 
 
 class ReplicaDescription(LocalValue, kw_only=True):
@@ -72,9 +77,9 @@ def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription |
         role = _role(view, spec, current, record.record, node)
         return ReplicaDescription(
             node=name,
-            role="stalled" if node in stalls and role != "incomplete" else role,
-            lag=lags.get(name) if role not in {"primary", "incomplete"} else None,
-            detail=stalls.get(node, details.progress),
+            role="stalled" if node in stalls and role not in {"incomplete", "diverged"} else role,
+            lag=lags.get(name) if role not in {"primary", "incomplete", "diverged"} else None,
+            detail=DIVERGED_NOTE if role == "diverged" else stalls.get(node, details.progress),
             pending=details.pending,
         )
 
@@ -94,6 +99,17 @@ def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     statuses, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
     problems = ((node, status.problem or stalls.get(node, "")) for node, status in statuses)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
+
+
+def diverged_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
+    """Return the running nodes whose replicas keep their data until an administrator rebuilds them."""
+    known = view.replication.get(spec.id)
+    return [
+        node
+        for node, status in sorted(replica_statuses(view, spec.id).items())
+        if known is not None and has_replica(view, spec, node) and is_diverged(node, known.record, status)
+        if node in known.record.diverged or not status.problem  # a node that cannot look for data says that it has some
+    ]
 
 
 def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
@@ -140,8 +156,8 @@ def catching_up_nodes(view: ClusterView, group: str) -> list[int]:
     spec, known = replicated_resource(view, group), view.assignments.get(group)
     if spec is None or known is None or known.record.phase != "run":
         return []
-    failing = dict(failing_replicas(view, spec))
-    obstacles = (replica_obstacle(view, group, node) for node in sorted(view.authority.up().keys() - failing.keys()))
+    stuck = {*dict(failing_replicas(view, spec)), *diverged_nodes(view, spec)}
+    obstacles = (replica_obstacle(view, group, node) for node in sorted(view.authority.up().keys() - stuck))
     return [why.node for why in obstacles if why is not None and why.code in {"replica_incomplete", "replica_behind"}]
 
 
@@ -154,6 +170,8 @@ def _role(
     latest = record.durability[-1]
     if node == latest.primary == current.owner and current.phase != "choose":
         return "primary"
+    if node in diverged_nodes(view, spec):
+        return "diverged"
     if status is None or not status.record.complete or status.record.data != record.data or node in record.incomplete:
         return "incomplete"
     if current.phase == "choose":

@@ -4,8 +4,9 @@ A group with a replicated resource never moves directly, because the target's re
 group first stays stopped (phase *choose*) while the replicas report their replication positions.
 `core.replication.primary_election` decides when there are enough reports, and which replica has every change.
 
-If reports stay missing, an operator can accept data loss and continue (`GroupIntent.accepted_loss`). The resource
-property `acceptable_loss` gives this consent in advance.
+If reports stay missing, an operator can accept data loss and continue (`GroupIntent.accepted_loss`). The missing
+replicas then keep their data (`core.replication.divergence`). With `ResourceSpec.may_lose_anything`, the group
+continues on its own, and they keep nothing.
 """
 
 from __future__ import annotations
@@ -34,6 +35,7 @@ from quorate.core.placement.choose import choose_node, placement_violation, rank
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.crashed_replicas import without_crashed_replicas
+from quorate.core.replication.divergence import possible_holders, with_diverged_replicas
 from quorate.core.replication.primary_election import (
     missing_position_reports,
     most_advanced_node,
@@ -184,17 +186,21 @@ def _with_newest_replica(
     made = build_run_assignment(view, current, owner, current.cause, (*current.reasons, *why), decision_time)
     made = replace(made, returns_to=current.returns_to)
     record = with_new_primary(found.record, owner, positions, policy, after_loss=accepted is not None)
+    if accepted is not None:
+        statuses = {node: known.record for node, known in view.replicas.get(found.spec.id, {}).items()}
+        holders = set() if found.spec.may_lose_anything else possible_holders(found.record, statuses)
+        record = with_diverged_replicas(record, owner, found.positions, holders, has_crashed=owner in found.crashed)
     return DecisionResult((Decision(made, None, (owner,), PrimaryChange(found.spec.id, record)),))
 
 
 def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
     """Return why the group may promote a replica that could lack data, or None if the group must wait.
 
-    The setting `acceptable_loss=any` always allows this. An operator's one-time consent allows it only after every
+    The resource's settings can always allow this. An operator's one-time consent allows it only after every
     previous primary is confirmed stopped. Otherwise a paused primary could resume and acknowledge more changes, which
     the operator has not agreed to lose.
     """
-    if spec.acceptable_loss == "any":
+    if spec.may_lose_anything:
         return Reason(code="loss_acceptable", subject=spec.name)
     accepted = view.intent(current.group).accepted_loss
     if accepted is None or accepted.number != current.number or unfenced_primaries(view, current.group):

@@ -9,8 +9,8 @@ from quorate.core.placement.replicas import has_replica
 from quorate.core.replication.crashed_replicas import crashed_nodes, missing_reports_after_crashes
 from quorate.core.replication.primary_election import (
     MissingPositionReports,
+    candidate_positions,
     missing_position_reports,
-    reported_positions,
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -58,7 +58,7 @@ def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | 
     if spec is None or known is None:
         return None
     statuses = replica_statuses(view, spec.id)
-    positions = reported_positions(statuses, known.record, current.number)
+    positions = candidate_positions(statuses, known.record, current.number)
     crashed = crashed_nodes(statuses, known.record, positions)
     missing = missing_reports_after_crashes(known.record, positions, crashed)
     if not positions and not missing:
@@ -77,7 +77,7 @@ def position_report_deadline_s(
         if node in up
         and node not in found.positions
         and has_replica(view, found.spec, node)
-        and node not in found.record.incomplete
+        and node not in (*found.record.incomplete, *found.record.diverged)
         and known.record.complete
         and known.record.data == found.record.data
     )

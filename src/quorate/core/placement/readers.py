@@ -25,7 +25,7 @@ def read_replica_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Rea
         known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
         if known is None or status is None or node in known.record.incomplete or not has_replica(view, spec, node):
             continue  # the last status of a removed replica stays in the store
-        if status.record.complete and status.record.data == known.record.data:
+        if status.record.complete and status.record.data == known.record.data and node not in known.record.diverged:
             return None
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)
 

@@ -96,7 +96,8 @@ def healthy_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
         node
         for node, status in view.replicas.get(spec.id, {}).items()
         if node in view.authority.up() and has_replica(view, spec, node) and not is_stalled(view, spec, node)
-        if node not in known.record.incomplete and not status.record.needs_rebuild(known.record.data)
+        if node not in (*known.record.incomplete, *known.record.diverged)
+        if not status.record.needs_rebuild(known.record.data)
         if node not in valid or valid[node] == status.record.request
     )
 
@@ -132,7 +133,9 @@ def _promotion_obstacle(view: ClusterView, spec: ResourceSpec, current: Assignme
         return Reason(code="no_replica")
     if status is None or not status.record.complete or node in known.record.incomplete:
         return Reason(code="replica_incomplete")
-    return Reason(code="replica_behind") if _is_behind(view, spec, current, known.record, node) else None
+    if not _is_behind(view, spec, current, known.record, node):
+        return None
+    return Reason(code="replica_incomplete" if node in known.record.diverged else "replica_behind")
 
 
 def _is_behind(

@@ -54,6 +54,7 @@ def with_authoritative_data(
         incomplete=tuple(sorted({*nodes} - {wanted.node})),
         adoption=wanted,
         given_up=tuple(one for one in dict.fromkeys((previous, *record.given_up)) if one)[:MAX_ABANDONED_DATA_IDS],
+        diverged={node: () for node in record.diverged if node != wanted.node},
     )
 
 

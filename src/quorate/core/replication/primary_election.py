@@ -27,7 +27,7 @@ def reported_positions(
     """Return, by node, the replication positions that were reported for the primary election `number`.
 
     Reports for earlier elections are ignored, because the replica may have received more changes since. Replicas that
-    have a different data set or are not in sync are also ignored.
+    have a different data set, are not in sync or have diverged are also ignored.
     """
     return {
         node: status.position
@@ -36,7 +36,17 @@ def reported_positions(
         and status.data == record.data
         and status.has_reliable_position
         and node not in record.incomplete
+        and node not in record.diverged
     }
+
+
+def candidate_positions(
+    statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int
+) -> dict[int, ReplicationPosition]:
+    """Return `reported_positions`, or else those of the diverged replicas, which can win only if a loss is accepted."""
+    return reported_positions(statuses, record, number) or reported_positions(
+        statuses, replace(record, diverged={}), number
+    )
 
 
 def missing_position_reports(
@@ -102,7 +112,7 @@ def with_new_primary(
     `after_loss` is True if this promotion accepts data loss. The returned record then drops the earlier synchronous
     standbys, and lists the new primary as the only holder of the data.
     """
-    latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary}))
+    latest = DurabilityRecord(primary=primary, setting=policy.setting(positions.keys() - {primary, *record.diverged}))
     alone = DurabilityRecord(primary=primary)
     previous = tuple(one for one in (alone,) if one != latest) if after_loss else record.durability
     # Adopted data can have a higher generation than the record.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.core.replication.adoption import authoritative_data_number
+from quorate.core.replication.divergence import has_nothing_to_keep, is_diverged, without_divergence
 from quorate.core.replication.durability import ActiveSyncSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
@@ -37,7 +38,7 @@ class ReplicaState(LocalValue):
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""
     fits: bool = True
-    """False if the replica has diverged from the primary that it follows."""
+    """False if the replica cannot catch up with the primary that it follows."""
     in_force: ActiveSyncSetting | None = None
     """The active synchronous replication setting; None if no primary runs on this node."""
     order: int = 0
@@ -65,7 +66,7 @@ class FollowPrimary(LocalValue, kw_only=True):
     primary: int
     number: int
     request: ReplicaRequest | None = None
-    """A user's request, for which the replica first stops. For a full resync, it then reports as diverged."""
+    """A user's request, for which the replica first stops. For a full resync, it then reports that it does not fit."""
 
 
 class MarkOutOfSync(LocalValue, kw_only=True):
@@ -78,7 +79,7 @@ class MarkOutOfSync(LocalValue, kw_only=True):
 
 
 class MarkInSync(LocalValue, kw_only=True):
-    """Replica step: record in etcd (compare-and-swap) that this replica is in sync, so commits may rely on it."""
+    """Replica step: record in etcd (compare-and-swap) that this replica may follow, so commits may rely on it."""
 
     record: ReplicationRecord
 
@@ -89,6 +90,8 @@ class RebuildReplica(LocalValue, kw_only=True):
     primary: int
     number: int
     adoption: int = 0
+    request: ReplicaRequest | None = None
+    """The user's request that this rebuild fulfills."""
 
 
 class OpenReplica(LocalValue, kw_only=True):
@@ -130,7 +133,7 @@ def next_replica_step(
 ) -> ReplicaStep | None:
     """Return the next step of the standby replica on `node`; None if it has to wait.
 
-    `fits` is False if the replica has diverged from the primary.
+    `fits` is False if the replica cannot catch up with the primary.
 
     A full resync erases the replica, so etcd must first record the replica as out of sync. That is allowed only if no
     commit depends on the replica. The last copy of an acknowledged change is therefore never erased.
@@ -138,6 +141,8 @@ def next_replica_step(
     number = assignment.number
     if number < status.number:
         return None  # this node has not read the newest assignment yet
+    if is_diverged(node, record, status):
+        return _next_step_of_diverged(node, record, status, number)
     if assignment.phase == "choose" or (assignment.phase == "stop" and assignment.owner == node):
         return RejectOldPrimary(number=number) if status.number < number else None
     if assignment.phase != "run" or assignment.owner == node or not record.data:
@@ -154,3 +159,13 @@ def next_replica_step(
         return None  # the primary removes this replica from the records first
     others = tuple(n for n in record.incomplete if n != node)
     return MarkOutOfSync(record=replace(record, incomplete=(*others, node)))
+
+
+def _next_step_of_diverged(
+    node: int, record: ReplicationRecord, status: ReplicaStatus, number: int
+) -> RejectOldPrimary | MarkInSync | None:
+    """Find out if the replica is ahead. No program is started on data that the cluster does not know."""
+    if node in record.diverged and has_nothing_to_keep(node, record, status, number):
+        return MarkInSync(record=without_divergence(record, node))
+    needs_position = status.complete and (status.number < number or not status.is_exact)
+    return RejectOldPrimary(number=number) if needs_position else None

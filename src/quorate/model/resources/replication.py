@@ -23,7 +23,16 @@ REPLICATED_OCF_TYPE_PREFIX: Final = "ocf-replicated:"
 
 
 ReplicaRole = Literal[
-    "primary", "complete", "asynchronous", "catching_up", "stalled", "incomplete", "answered", "silent", "node_down"
+    "primary",
+    "complete",
+    "asynchronous",
+    "catching_up",
+    "stalled",
+    "incomplete",
+    "diverged",
+    "answered",
+    "silent",
+    "node_down",
 ]
 """The role of a replica:
 
@@ -33,6 +42,7 @@ ReplicaRole = Literal[
 - *catching_up*: it has a full data set, but the primary does not rely on it yet.
 - *stalled*: it has a full data set, but makes no progress although the primary runs.
 - *incomplete*: it has no full data set, and is rebuilt as soon as there is a primary.
+- *diverged*: it may have acknowledged changes that the primary lacks, and waits until an administrator rebuilds it.
 - *answered* and *silent*: the cluster is choosing a primary, and the replica has or has not reported its position.
 - *node_down*: its node is not up."""
 
@@ -41,7 +51,9 @@ AcceptableLoss = Literal["none", "any"]
 """What may be lost without an administrator's decision, if replicas are missing.
 
 - *none*: no acknowledged change.
-- *any*: the changes that only missing replicas have."""
+- *any*: the changes that only missing replicas have.
+
+It has no effect for a type that acknowledges changes before a replica has them (`ResourceSpec.may_lose_anything`)."""
 
 
 class CommitQuorum(Value, frozen=True, kw_only=True):
@@ -87,6 +99,9 @@ class ReplicationRecord(Value, frozen=True, kw_only=True):
     """The adoption that its node has not executed yet (`core.replication.adoption`)."""
     given_up: tuple[str, ...] = ()
     """The data identities from before adoptions, the newest first. A rebuild may overwrite such data."""
+    diverged: dict[int, ReplicationPosition] = {}
+    """The nodes whose replicas may have the only copy of changes that were given up (`core.replication.divergence`).
+    Each has the position up to which the primary has its changes."""
 
     def relies_on(self, node: int) -> bool:
         """Return True if the cluster relies on this node, as primary or synchronous standby, to hold committed data."""
@@ -188,7 +203,7 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     request: str = ""
     """ID of the last `ReplicaRequest` for which the replica has restarted, failed to restart, or begun a rebuild."""
     fits: bool = True
-    """False if this replica's data has diverged from the primary's, so that replication cannot resume."""
+    """False if this replica cannot catch up with the primary without a resync."""
     followers: tuple[int, ...] = ()
     """The nodes whose replicas follow this primary without a backlog."""
 

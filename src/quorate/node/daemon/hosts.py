@@ -221,9 +221,9 @@ class HostConnections:
                 connection.send_replica_step(order("seal"))
             case FollowPrimary(primary=primary, request=request):
                 connection.send_replica_step(replace(order("follow", primary), request=request))
-            case RebuildReplica(primary=primary, adoption=adoption):
+            case RebuildReplica(primary=primary, adoption=adoption, request=request):
                 connection.send_replica_step(
-                    replace(order("rebuild", primary), adoption=self._adoption(spec, adoption))
+                    replace(order("rebuild", primary), adoption=self._adoption(spec, adoption), request=request)
                 )
             case MakeDataAuthoritative(adoption=adoption):
                 connection.send_replica_step(replace(order("adopt"), adoption=self._adoption(spec, adoption)))

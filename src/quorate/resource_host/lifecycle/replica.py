@@ -223,7 +223,8 @@ class ReplicaRunner:
                 await self._follow(primary, step.request)
             case "rebuild":
                 self._type.given_up = step.adoption.given_up if step.adoption.number > self._saved.adoption else ()
-                request, self._stopped_for = (self._stopped_for.id if self._stopped_for else self._saved.request, None)
+                asked, self._stopped_for = self._stopped_for or step.request, None
+                request = asked.id if asked else self._saved.request
                 await self._save(number=step.number, complete=False, data="", request=request)
                 self.is_running = self._follows = True
                 await self._rebuild(primary)

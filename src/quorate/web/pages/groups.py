@@ -332,6 +332,6 @@ def replica_actions(group: GroupView, replica: ReplicaView) -> list[tuple[str, s
     node, is_in_sync = quote(replica.node), replica.role in {"complete", "asynchronous"}
     return [
         *([("Switch over", f"move?to={node}")] if is_in_sync else []),
-        *([("Restart", f"restart-replica?node={node}")] if replica.role != "incomplete" else []),
+        *([("Restart", f"restart-replica?node={node}")] if replica.role not in {"incomplete", "diverged"} else []),
         ("Rebuild", f"rebuild-replica?node={node}"),
     ]

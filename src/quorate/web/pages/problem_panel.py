@@ -36,7 +36,14 @@ from quorate.web.pages.remedies import (
 GROUP_PAGE_WARNING_CODES: Final = frozenset(
     {
         *("change_not_in_effect", "health_check_never_passed", "port_missing", "resource_hangs", "group_unreachable"),
-        *("replica_fails", "replica_stalled", "replica_lags", "restart_pending", "database_backup_problem"),
+        *(
+            "replica_fails",
+            "replica_stalled",
+            "replica_diverged",
+            "replica_lags",
+            "restart_pending",
+            "database_backup_problem",
+        ),
         *("adoption_pending", "unmanaged_server_runs", "unmanaged_server_stopped"),
     }
 )

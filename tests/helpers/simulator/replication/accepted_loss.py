@@ -17,6 +17,8 @@ class AcceptedLoss:
         self.number = 0
         self._changes: frozenset[int] = frozenset()
         self._broken = broken
+        self.kept: set[int] = set()
+        """The changes that were given up. Some replica must keep each of them, until a person names that replica."""
 
     def accept(self, records: Records, nodes: Mapping[int, Node], acknowledged: set[int]) -> None:
         """Accept the loss for the current assignment, if all previous primaries have certainly stopped."""
@@ -47,7 +49,14 @@ class AcceptedLoss:
         lost = acknowledged - owner.changes_at_promotion()
         if later := lost - self._changes:
             raise Broke(f"these changes were acknowledged after the loss was accepted: {sorted(later)}")
+        self.kept |= lost
         return lost
+
+    def check_overwrite(self, node: Node, nodes: Iterable[Node]) -> None:
+        """Raise Broke if `node`, which is about to get a new copy, has the last copy of a change that must be kept."""
+        elsewhere = {change.id for other in nodes if other is not node for change in other.disk.log}
+        if last := self.kept & {change.id for change in node.disk.log} - elsewhere:
+            raise Broke(f"node {node.number} has overwritten the only copy of these changes: {sorted(last)}")
 
 
 class AcceptableLoss:

@@ -78,7 +78,7 @@ class AdoptingDatabase(ReplicatedDatabase):
         in_archive = self.chance.choice([0, record.generation + 3])
         self._named[authoritative_data_number(made.data)] = name, log, in_archive
         self._highest_generation = max(record.generation, in_archive, *position_of(log)[:1])
-        self.acknowledged, self.accepted.number = set(), 0
+        self.acknowledged, self.accepted.number, self.accepted.kept = set(), 0, set()
         self._execute(({}, {"replication": made}))
         self.counts["decided"] += 1
         self.counts["decided without a node"] += not all(one.up for one in self.nodes.values())

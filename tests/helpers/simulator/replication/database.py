@@ -4,6 +4,7 @@ Each node has a replica with a log on its disk, and reads the records of the clu
 change as soon as enough replicas have it. Nodes lose power, networks are cut, messages and writes to the cluster
 database arrive late or get no response, groups are moved, and disks are put back to an older copy. A node that was
 declared lost can still run a primary, which knows nothing of that. The rules of `core.replication` decide everything.
+After an accepted loss, the last copy of the lost changes must stay until the administrator discards it.
 Some runs have the setting `acceptable_loss=any`. With `has_policy`, the administrator chooses another durability.
 
 The same seed always gives the same run. The simulation picks one possible event at a time, and has no clock, so every
@@ -18,6 +19,7 @@ from copy import copy
 from itertools import combinations, count
 from typing import Any
 
+from quorate.core.replication.divergence import with_data_discarded
 from quorate.core.replication.durability import (
     ActiveSyncSetting,
     ApplySyncSetting,
@@ -102,7 +104,9 @@ class ReplicatedDatabase:
         for node in self.nodes.values():
             node.up, node.hangs = True, False
         before = len(self.acknowledged)
-        for _ in range(60):
+        for turn in range(60):
+            for number in self.records.replication.diverged if turn >= 20 else ():
+                self._discard(self.nodes[number])
             for node in self.chance.sample(list(self.nodes.values()), len(self.nodes)):
                 node.view = self.reader = self.records
                 self.policies.inform(node.number)
@@ -129,6 +133,8 @@ class ReplicatedDatabase:
             case "lose":
                 self.nodes[self.reader.assignment.owner].hangs = True
                 self.coordinate(lost=True)
+            case "accept" if node.number in self.records.replication.diverged:
+                self._discard(node)
             case "accept" if self.acceptable is None:
                 self.accepted.accept(self.records, self.nodes, self.acknowledged)
             case "move":
@@ -150,6 +156,14 @@ class ReplicatedDatabase:
                     self.report(node)
             case _:
                 self._fault_or_repair(what, node)
+
+    def _discard(self, node: Node) -> None:
+        """Let the administrator rebuild a diverged replica. The command needs a running primary."""
+        now = self.records.assignment
+        if now.phase == "run" and (primary := self.nodes[now.owner].primary) and primary.number == now.number:
+            self.accepted.kept -= {change.id for change in node.disk.log}
+            self._execute(({}, {"replication": with_data_discarded(self.records.replication, node.number)}))
+            self.counts["discarded a diverged replica"] += 1
 
     def _fault_or_repair(self, what: str, node: Node) -> None:
         match what:
@@ -287,12 +301,10 @@ class ReplicatedDatabase:
             unchanged = () if self.counts["disk put back"] else self._rules.may_lead(record, positions)
             # A disk that was put back can differ from its report.
             self.acceptable.chosen(made, (self.nodes[node] for node in unchanged))
-        self._commit(
-            view,
-            ("assignment", "replication"),
-            assignment=made,
-            replication=self._rules.record_of(view.replication, owner, positions, after_loss=after_loss),
-        )
+        promoted = self._rules.record_of(record, owner, positions, after_loss=after_loss)
+        if after_loss and self.acceptable is None:
+            promoted = self._rules.keeping(record, promoted, positions, statuses)
+        self._commit(view, ("assignment", "replication"), assignment=made, replication=promoted)
         self.counts["chosen"] += 1
 
     # ---------------------------------------------------------------- one node
@@ -322,6 +334,8 @@ class ReplicatedDatabase:
                 if self._commit(view, ("replication",), node, replication=record):
                     disk.complete = False
             case RebuildReplica(primary=primary, number=number):
+                if not self.counts["disk put back"]:
+                    self.accepted.check_overwrite(node, self.nodes.values())
                 disk.number, disk.log, disk.data = number, (), view.replication.data
                 node.follows, node.fits = (primary, number), True
             case None if self.broken is Broken.REBUILD_AT_ONCE and not node.fits:

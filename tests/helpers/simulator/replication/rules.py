@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from enum import Enum
 
+from quorate.core.replication.divergence import possible_holders, with_diverged_replicas
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.core.replication.primary_election import (
+    candidate_positions,
     missing_position_reports,
     most_advanced_node,
-    reported_positions,
     with_new_primary,
     without_discarded_replicas,
     without_never_primary,
@@ -43,6 +44,7 @@ class Broken(Enum):
     OTHERS_COUNT_AFTER_LOSS = "after an accepted loss, replicas count before they have caught up"
     GIVEN_UP_COUNTS = "a replica whose changes were given up becomes primary because of its generation"
     ANY_ANSWER_AFTER_LOSS = "after a loss, the preferred replica becomes primary instead of the newest one"
+    AHEAD_IS_OVERWRITTEN = "after an accepted loss, a replica that is ahead gets a new copy without being named"
     ALONE_ALTHOUGH_STRICT = "a running primary goes on with fewer replicas than are required"
     STARTS_ALONE_ALTHOUGH_STRICT = "a primary that no replica follows starts with fewer replicas than are required"
     STARTS_WITHOUT_RECORD = "a primary that waits for replicas lets clients read, and no record names it alone"
@@ -92,7 +94,7 @@ class ChoiceRules:
         if self.broken is Broken.INCOMPLETE_COUNTS:
             statuses = {node: replace(status, complete=True, data=record.data) for node, status in statuses.items()}
             record = replace(record, incomplete=())
-        return reported_positions(statuses, record, number)
+        return candidate_positions(statuses, record, number)
 
     def chosen(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition], preferred: Sequence[int]
@@ -130,6 +132,17 @@ class ChoiceRules:
         if after_loss and self.broken is Broken.OTHERS_COUNT_AFTER_LOSS:
             return replace(made, durability=made.durability[-1:])
         return made
+
+    def keeping(
+        self,
+        before: ReplicationRecord,
+        made: ReplicationRecord,
+        positions: Mapping[int, ReplicationPosition],
+        statuses: Mapping[int, ReplicaStatus],
+    ) -> ReplicationRecord:
+        """Return the record `made` with the replicas that keep their data after a person has accepted a loss."""
+        holders = set() if self.broken is Broken.AHEAD_IS_OVERWRITTEN else possible_holders(before, statuses)
+        return with_diverged_replicas(made, made.durability[-1].primary, positions, holders)
 
     def _candidates(
         self, record: ReplicationRecord, positions: Mapping[int, ReplicationPosition]

@@ -35,8 +35,9 @@ def adopt(session: Session, group: str, node: str, directory: str, yes: bool) ->
     r"""Adopt the data on one node as the primary's.
 
     Use this after a restore with another tool, or after a major upgrade. The group must be stopped. When it starts
-    again, all other replicas are rebuilt from a base backup, even if they have newer data. With --directory, the node
-    keeps its current data in a directory whose name ends with `.replaced-` and a number.
+    again, all other replicas are rebuilt from a base backup, even if they have newer data. Only a diverged replica
+    keeps its data. With --directory, the node keeps its current data in a directory whose name ends with `.replaced-`
+    and a number.
 
     The command always waits until the node has adopted the data, even without --wait. Only PostgreSQL can do this.
 
@@ -105,6 +106,8 @@ def rebuild(session: Session, name: str, node: str) -> None:
 
     The old data on this node are deleted when the primary no longer relies on them. Until the replica is in sync, the
     database cannot fail over to this node. With --wait, the command shows the progress.
+
+    This is also how you discard the data of a diverged replica. The changes that only it has are then lost.
 
     \b
     Example:

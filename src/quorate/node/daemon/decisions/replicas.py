@@ -46,6 +46,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.records import CommitResult, KeyUnchanged, Put, unchanged_guard
 from quorate.model.resources.replication import (
+    REPLICATED_OCF_TYPE_PREFIX,
     CommitQuorum,
     DurabilityRecord,
     ReplicaStatus,
@@ -257,8 +258,13 @@ class ReplicaManager:
         state: ReplicaState,
         incarnation: str,
     ) -> Iterator[ReplicationRecord | RejectOldPrimary | FollowPrimary | RebuildReplica]:
+        request = self._view.intent(spec.group).replica_requests.get(self._node)
+        request = request if request and request.number == assignment.number else None
         rebuild = RebuildReplica(
-            primary=assignment.owner, number=assignment.number, adoption=authoritative_data_number(record.data)
+            primary=assignment.owner,
+            number=assignment.number,
+            adoption=authoritative_data_number(record.data),
+            request=request if request and request.rebuilds else None,
         )
         if spec.id in self._given_up and assignment.phase == "run":
             self._given_up.discard(spec.id)
@@ -272,9 +278,14 @@ class ReplicaManager:
                 yield changed
             case None:
                 pass
+            case RejectOldPrimary() if self._node in record.diverged and spec.type.startswith(
+                REPLICATED_OCF_TYPE_PREFIX
+            ):
+                pass  # an agent cannot start a replica without letting it follow the primary
             case FollowPrimary() as follow:
-                request = self._view.intent(spec.group).replica_requests.get(self._node)
-                yield replace(follow, request=request if request and request.number == follow.number else None)
+                yield replace(follow, request=request)
+            case RebuildReplica():
+                yield rebuild
             case wanted:
                 yield wanted
 
@@ -311,7 +322,11 @@ class ReplicaManager:
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
         statuses = replica_statuses(self._view, spec.id)
-        unfinished = {*record.incomplete, *(node for node, status in statuses.items() if not status.complete)}
+        unfinished = {
+            *record.incomplete,
+            *record.diverged,
+            *(node for node, status in statuses.items() if not status.complete),
+        }
         complete = {node: position for node, position in state.followers.items() if node not in unfinished}
         needed = replica_nodes(self._view, spec)
         if not needed - complete.keys() - {self._node}:
