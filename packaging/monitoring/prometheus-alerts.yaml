@@ -79,6 +79,14 @@ groups:
           summary: The replica of group {{ $labels.group }} on node {{ $labels.node }} makes no progress.
           next_step: See the reason with "quorate replica list {{ $labels.group }}".
 
+      - alert: QuorateReplicaDiverged
+        expr: max by (cluster, group, node) (quorate_cluster_replica_state{state="diverged"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The replica of group {{ $labels.group }} on node {{ $labels.node }} may have changes that the primary lacks.
+          next_step: Save what you need, then run "quorate replica rebuild {{ $labels.group }} --node {{ $labels.node }}".
+
       - alert: QuorateReplicaLags
         # A stalled replica and a node that is down have other alerts.
         expr: >-

@@ -64,6 +64,7 @@ tests:
       - {series: 'quorate_cluster_commits_wait{cluster="bad", group="db"}', values: 1x70}
       - {series: 'quorate_cluster_commits_wait{cluster="good", group="db"}', values: 0x70}
       - {series: 'quorate_cluster_replica_state{cluster="bad", group="db", node="n2", state="stalled"}', values: 1x70}
+      - {series: 'quorate_cluster_replica_state{cluster="bad", group="db", node="n4", state="diverged"}', values: 1x70}
       - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n2"}', values: 900x70}
       - {series: 'quorate_cluster_replica_lag_seconds{cluster="bad", group="db", node="n3"}', values: 900x70}
       - {series: 'quorate_cluster_replica_lag_bytes{cluster="good", group="db", node="n2"}', values: 4096x70}
@@ -98,6 +99,7 @@ tests:
           - {labels: '{alertname="QuoratePostgresqlBackupFails", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuoratePostgresqlBackupOld", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuoratePostgresqlNotVerified", cluster="bad"}', value: 1}
+          - {labels: '{alertname="QuorateReplicaDiverged", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateReplicaLags", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateReplicaStalled", cluster="bad"}', value: 1}
           - {labels: '{alertname="QuorateResourceRestartsOften", cluster="bad"}', value: 1}

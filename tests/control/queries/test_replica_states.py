@@ -65,6 +65,17 @@ async def test_replica_with_a_problem_is_stalled_only_if_the_primary_cannot_rely
     assert catching_up_nodes(world.view, world.group_id("db")) == [3]
 
 
+async def test_status_names_the_command_that_discards_a_diverged_replica(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.relies_on(1, 2)
+    await database.reports(3, complete=False, has_data=True)
+    (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "replica_diverged")
+    assert remedy.endswith("quorate replica rebuild db --node node3")
+    assert (shown(world)[1][0], catching_up_nodes(world.view, world.group_id("db"))) == ("diverged", [])
+    await database.reports(3, problem="the user postgres does not exist")  # so it cannot look for data
+    assert "replica_diverged" not in problems(world)
+
+
 async def test_metrics_have_the_state_the_lag_and_the_pending_restart_of_each_replica(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
     await database.details(1, lags={"node2": FAR}, pending=("shared_buffers",))

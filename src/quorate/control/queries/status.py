@@ -61,6 +61,7 @@ from quorate.core.explain.replicas import (
     backup_problems,
     catching_up_nodes,
     changes_pending_restart,
+    diverged_nodes,
     failing_replicas,
     lagging_replicas,
     stalled_replicas,
@@ -272,6 +273,8 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
             found.append(error("commits_wait", where=where, group=group, why=waiting.why, steps=steps))
         for node, lag in lagging_replicas(view, spec):
             found.append(warning("replica_lags", where=where, resource=name, group=group, node=node, lag=lag.text))
+        for node in (node_name(view, number) for number in diverged_nodes(view, spec)):
+            found.append(warning("replica_diverged", where=where, resource=name, group=group, node=node))
         for number, why in failing_replicas(view, spec):
             node = node_name(view, number)
             if number in stalled:
