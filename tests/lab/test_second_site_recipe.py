@@ -31,9 +31,12 @@ def commands(heading: str) -> list[str]:
     return re.findall(r"^ {4,}((?:quorate|systemctl) .*)$", section.replace("198.51.100.20", SOUTH), re.MULTILINE)
 
 
+def roles(lab: Lab) -> dict[str, str]:
+    return {one["node"]: one["role"] for one in shown(lab, "replica", "list", "db").get("replicas", ())}
+
+
 def role_of_n3(lab: Lab) -> str:
-    replicas = shown(lab, "replica", "list", "db").get("replicas", ())
-    return next((one["role"] for one in replicas if one["node"] == "n3"), "")
+    return roles(lab).get("n3", "")
 
 
 def test_south_takes_over_by_hand_and_gives_the_database_back() -> None:
@@ -68,9 +71,12 @@ def test_south_takes_over_by_hand_and_gives_the_database_back() -> None:
 
         for machine in (1, 2):
             lab.power_on(machine)
-        until("north is in sync", lambda: replicas_in_sync(lab) >= {"n1", "n2"}, TIMEOUT_S)
-        for command in commands("The way back"):
+        until("north keeps its commits", lambda: [*roles(lab).values()].count("diverged") == 2, TIMEOUT_S)
+        *rebuilds, move = commands("The way back")
+        for command in rebuilds:
             run(lab, command, on=3)
+        until("north is in sync", lambda: replicas_in_sync(lab) >= {"n1", "n2"}, TIMEOUT_S)
+        run(lab, move, on=3)
         assert sql(lab, ROWS) == "before south"
         until("n3 follows again", lambda: role_of_n3(lab) == "asynchronous", TIMEOUT_S)
         until("all vote again", lambda: set(voters_up(lab)) == {"n1", "n2", "n3"}, TIMEOUT_S)
