@@ -9,6 +9,7 @@ from simulator.world import World
 
 from quorate.model import keys
 from quorate.model.base import encode, replace
+from quorate.model.quorum.configuration import ForcedQuorum
 from quorate.model.records import Put
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
@@ -79,4 +80,14 @@ def test_cluster_that_was_shut_down_starts_without_the_other_site() -> None:
         scripts.leave(world, node)
         world.run(until=world.now + 1.5)
     power_cut(world, (*NORTH, SOUTH), NORTH)
+    assert not world.offline_groups()
+
+
+def test_site_where_quorum_was_forced_does_not_wait_for_the_lost_one() -> None:
+    world = healthy()
+    power_cut(world, (SOUTH,), ())
+    forced = ForcedQuorum(at="", author="ann", node=1, without=(SOUTH,))
+    world.engine.commit((), [Put(keys.FORCED_QUORUM, encode(forced))])
+    world.replicate()
+    power_cut(world, NORTH, NORTH)
     assert not world.offline_groups()

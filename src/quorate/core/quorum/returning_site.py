@@ -36,7 +36,14 @@ def awaited_nodes(view: ClusterView, node: int, boot_id: str, heard: Iterable[Pe
         return ()  # the whole cluster was shut down, so no site was lost
     present = {sites.get(n) for n in boot_ids}
     # Not only the voters count: a node that was cut off may have lost its vote since, without knowing it.
-    return tuple(n for n in sorted(sites) if sites[n] not in present and view.nodes[n].record.weight)
+    silent = (n for n in sorted(sites) if sites[n] not in present and view.nodes[n].record.weight)
+    return tuple(n for n in silent if not _is_declared_lost(view, n))
+
+
+def _is_declared_lost(view: ClusterView, node: int) -> bool:
+    """Return True if quorum was forced here, and the node has not joined since."""
+    member = view.authority.members.get(node)
+    return view.forced is not None and (member is None or member.revision <= view.forced.revision)
 
 
 def silent_site_problems(view: ClusterView) -> list[Problem]:
