@@ -10,7 +10,10 @@ from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, error
 
-PROPERTY_FUNCTIONAL_LEVELS: Final[dict[tuple[str, str], int]] = {}
+PROPERTY_FUNCTIONAL_LEVELS: Final[dict[tuple[str, str], int]] = {
+    ("resource", "disposable_data"): 6,
+    ("resource", "disposable_paths"): 6,
+}
 """The level that a property needs, by kind or type and name. It lists what the oldest compatible release lacks."""
 
 

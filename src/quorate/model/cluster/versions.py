@@ -12,7 +12,7 @@ from quorate.model.base import Value
 from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 
 VERSION: Final = "2.1.0"
-PROTOCOL_RELEASE: Final = 5
+PROTOCOL_RELEASE: Final = 6
 MIN_COMPATIBLE_RELEASE: Final = 5
 MIN_BACKUP_LEVEL: Final = 3
 """The functional level of 1.0.0. Its backups stay readable, although its nodes cannot join."""
