@@ -17,6 +17,7 @@ from free_ports import free_port
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
+from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.container import AUTH_FILE, format_ulimit
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport, Terminate
@@ -55,14 +56,15 @@ def archive() -> Iterator[Path]:
         yield make_archive(directory)
 
 
-def make_archive(directory: Path) -> Path:
+def make_archive(directory: Path, *instructions: str) -> Path:
     (directory / "files/bin").mkdir(parents=True)
     shutil.copy("/bin/busybox", directory / "files/bin/sh")
     subprocess.run(
         ("tar", "--create", "--directory", directory / "files", "--file", directory / "files.tar", "."), check=True
     )
     podman = write_podman(directory)
-    subprocess.run((podman, "import", "--quiet", directory / "files.tar", IMAGE), check=True, capture_output=True)
+    options = ("--quiet", *(f"--change={one}" for one in instructions))
+    subprocess.run((podman, "import", *options, directory / "files.tar", IMAGE), check=True, capture_output=True)
     subprocess.run(
         (podman, "save", "--quiet", "--output", directory / "archive", IMAGE), check=True, capture_output=True
     )
@@ -168,6 +170,25 @@ def test_killed_container_leaves_no_mount(host: HostUnderTest, archive: Path, di
     service.state(ReportedState.OFFLINE)
     mounts = Path(f"/proc/{host.process.pid}/mounts").read_text().splitlines()
     assert [mount for mount in mounts if str(directory) in mount] == []
+
+
+def test_volumes_of_the_image_keep_their_data_unless_they_are_disposable_and_none_leaks(
+    host: HostUnderTest, directory: Path
+) -> None:
+    with short_directory() as other:
+        archive = make_archive(other, "VOLUME /data", "VOLUME /scratch", "VOLUME /mapped")
+        script = f"for d in data scratch; do echo -n x >>/$d/f; done; echo $(cat /data/f) $(cat /scratch/f); {WAITS}"
+        box = opened(archive, script, options=f"-v {other}:/mapped/")
+        service = host.connect()
+        service.send(replace(box, disposable_paths=("/scratch",)))
+        for starts, end in enumerate((Offline, Terminate, Offline), 1):
+            service.send(Online("r", starts))
+            service.state(ReportedState.ONLINE)
+            wait_until(lambda: any(file.read_text() for file in directory.glob("images/volumes/[0-9a-f]*/_data/f")))
+            service.send(end("r", starts))
+            service.state(ReportedState.OFFLINE)
+    assert "xxx x" in [report.text for report in service.seen if isinstance(report, LogRecord)]
+    assert [(one / "f").read_text() for one in directory.glob("images/volumes/*/_data")] == ["xxx"]
 
 
 def test_podman_accepts_an_unlimited_number_of_processes(archive: Path) -> None:

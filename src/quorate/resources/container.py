@@ -17,11 +17,18 @@ from typing import ClassVar, Final, override
 
 import msgspec
 
+from quorate.model.resources.local_state import is_transient, is_within
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.container_volumes import (
+    LIST_IMAGE_VOLUMES,
+    kept_volume_name,
+    mapped_volumes,
+    unmapped_image_volumes,
+)
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_file, check_tool
@@ -51,6 +58,8 @@ _NEEDS_LOGIN: Final = re.compile(r"unauthorized|authentication required|access t
 _REGISTRY: Final = re.compile(r"([^/]*[.:][^/]*|localhost)/")
 """The registry in the name of an image. A short name, such as nginx:1.27, has none."""
 _KEEP_MOUNTS_INSIDE: Final = read_script(__file__, "keep-mounts-inside")
+_REMOVE: Final = ("rm", "--force", "--ignore", "--volumes", "--time")
+"""Removes a container with its anonymous volumes. Named ones stay."""
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
 
 MANIFEST: Final = Manifest(
@@ -191,8 +200,7 @@ class Container(SandboxedService):
         try:
             if settings.network == "host":  # otherwise Podman needs its mounts to remove firewall rules after a kill
                 await self._keep_mounts_inside()
-            await self._ensure_image(settings)
-            await self._run(settings)
+            await self._run(settings, await self._prepare_volumes(settings, await self._ensure_image(settings)))
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('podman', 'crun')}") from problem
         except CannotLimit as problem:
@@ -210,10 +218,10 @@ class Container(SandboxedService):
         if result.exit_code != 0:
             self.context.log(f"Podman's mounts will stay if the container is killed: {result.error}", level="warning")
 
-    async def _ensure_image(self, settings: Settings) -> None:
-        has_image = ("image", "exists", settings.image)
-        if (await self._podman(*has_image)).exit_code == 0:
-            return
+    async def _ensure_image(self, settings: Settings) -> str:
+        """Get the image if this node lacks it. Return Podman's list of the volumes that the image declares."""
+        if (image := await self._podman(*LIST_IMAGE_VOLUMES, settings.image)).exit_code == 0:
+            return image.output
         source = ("load", "--quiet", "--input", settings.archive) if settings.archive else ("pull", settings.image)
         step = self._podman(*source, timeout_ms=IMAGE_PULL_TIMEOUT_MS)
         result = await wait_with_progress(self.context, "the node gets the image", step)
@@ -224,12 +232,22 @@ class Container(SandboxedService):
             raise CannotComeOnlineHere(
                 f"this node has no image {settings.image}, and cannot get it: {result.error}{hint}"
             )
-        if (await self._podman(*has_image)).exit_code != 0:
+        if (image := await self._podman(*LIST_IMAGE_VOLUMES, settings.image)).exit_code != 0:
             raise CannotComeOnlineHere(
                 f"{settings.archive} does not contain the image {settings.image}: {result.error}"
             )
+        return image.output
 
-    async def _run(self, settings: Settings) -> None:
+    async def _prepare_volumes(self, settings: Settings, image_volumes: str) -> list[str]:
+        """Return the volumes of the container. Podman would give it an empty one for each `VOLUME` at each start."""
+        unmapped = unmapped_image_volumes(image_volumes, settings.volumes, settings.options)
+        kept = [one for one in unmapped if not is_transient(one) and not is_within(one, self.context.disposable_paths)]
+        if kept != unmapped or any(not one.source for one in mapped_volumes((), settings.options)):
+            # `--replace` would leave the anonymous volumes of a killed container behind.
+            await self._podman(*_REMOVE, "0", self._name)
+        return [*settings.volumes, *(f"{kept_volume_name(self._name, one)}:{one}" for one in kept)]
+
+    async def _run(self, settings: Settings, volumes: list[str]) -> None:
         secret = await self.context.secret("secret_environment")
         # Pass secrets through Podman's environment, because every user can see its arguments.
         secrets = dict(str(entry).split("=", 1) for entry in secret) if isinstance(secret, list) else {}
@@ -239,7 +257,7 @@ class Container(SandboxedService):
             *("--cgroups", "disabled", "--log-driver", "passthrough", *_ulimit_options()),
             *("--network", settings.network, "--env", "QUORATE_*"),
             *(word for variable in (*settings.environment, *secrets) for word in ("--env", variable)),
-            *(word for volume in settings.volumes for word in ("--volume", volume)),
+            *(word for volume in volumes for word in ("--volume", volume)),
             *(("--user", settings.user) if settings.user else ()),
             *shlex.split(settings.options),
             settings.image,
@@ -271,7 +289,7 @@ class Container(SandboxedService):
         if self._sandbox is not None:
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s
-            argv = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
+            argv = (*_REMOVE, str(grace_s), self._name)
             step = self._podman(*argv, timeout_ms=grace_s * 1000 + PODMAN_TIMEOUT_MS)
             try:
                 result = await wait_with_progress(self.context, "waiting for the container to stop", step)

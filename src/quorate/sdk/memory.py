@@ -430,6 +430,7 @@ class RecordingContext:
     node = "node1"
     token = 1
     moves_to = ""
+    disposable_paths: tuple[str, ...] = ()
 
     def __init__(self, properties: Mapping[str, PropertyValue], secrets: Mapping[str, PropertyValue]) -> None:
         self.properties = properties

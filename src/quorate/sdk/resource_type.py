@@ -119,6 +119,11 @@ class Context(Protocol):
         ...
 
     @property
+    def disposable_paths(self) -> tuple[str, ...]:
+        """Return the files and directories whose data the resource may lose, as its administrator has declared."""
+        ...
+
+    @property
     def properties(self) -> Mapping[str, PropertyValue]:
         """Return the resource's type-specific properties, validated against the manifest and with defaults filled in.
 

@@ -8,18 +8,25 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.model.base import Value
+from quorate.model.resources.units import unit_name_of_type
 
 MAX_STATE_PATHS: Final = 50
 """The number of paths that are stored for one resource. One is enough to keep its group on the node."""
 MIN_FILES_FOR_DIRECTORY: Final = 2
 """Messages name a directory instead of its files if it has so many of them."""
+DATA_PARAMETER_BY_AGENT: Final = {
+    "ocf:heartbeat:mysql": ("datadir", "/var/lib/mysql"),
+    "ocf:heartbeat:pgsql": ("pgdata", "/var/lib/pgsql/data"),
+}
+"""The parameter that names the data of an agent's service, and its default."""
+REDIS_AGENT: Final = "ocf:heartbeat:redis"
 _SYSTEM_DIRECTORY_DEPTH: Final = 2
 _TRANSIENT_DIRECTORIES: Final = (
     *("/proc", "/run", "/sys", "/tmp", "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp"),  # noqa: S108
     *(f"/var/lib/nginx/{name}" for name in ("body", "fastcgi", "proxy", "scgi", "uwsgi")),  # Debian's temporary files
 )
 _TRANSIENT_NAME: Final = re.compile(
-    r"/\.?(logs?|caches?|te?mp|\w+_temp)(/|$)"
+    r"/\.?(logs?|(\w+[_-])?(caches?|te?mp))(/|$)"
     r"|\.(pid|lock|lck|sock|cache|te?mp)$"
     r"|(?<!\d{6})\.log([._-][\d._-]+)?$",  # numbered files with this suffix are the data of Kafka and others
     re.IGNORECASE,
@@ -30,6 +37,7 @@ class StatePath(Value, frozen=True, kw_only=True, order=True):
     """A file or directory with a service's data."""
 
     path: str
+    """The absolute path, with its symlinks resolved."""
     evidence: Literal["used", "declared", "guessed"] = "used"
     """*used*: a process has opened or written it. *declared*: the unit, the definition or a property names it as a
     place for data. *guessed*: the package prepares it for data, but the service may be configured for another place."""
@@ -42,6 +50,12 @@ class LocalState(Value, frozen=True, kw_only=True):
 
     node: int
     paths: tuple[StatePath, ...]
+
+
+def can_declare_state(type_name: str) -> bool:
+    """Return True if the data of such a resource can be found before it runs."""
+    types = {"container", "virtual_machine", REDIS_AGENT, *DATA_PARAMETER_BY_AGENT}
+    return type_name in types or bool(unit_name_of_type(type_name))
 
 
 def is_within(path: str, directories: Iterable[str]) -> bool:

@@ -360,6 +360,7 @@ def build_open_message(
         health_check_start_ms=spec.health_check_start_ms,
         health_check_id=health_check_digest(spec),
         maintained=maintained,
+        disposable_paths=spec.disposable_paths,
         group_id=spec.group,
         group=related_names.group,
         depends_on=dict(related_names.depends_on),

@@ -117,6 +117,11 @@ class InstanceContext(Context):
 
     @property
     @override
+    def disposable_paths(self) -> tuple[str, ...]:
+        return self._instance.spec.disposable_paths
+
+    @property
+    @override
     def properties(self) -> Mapping[str, PropertyValue]:
         return self._instance.properties
 
