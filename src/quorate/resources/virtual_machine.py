@@ -13,8 +13,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
+import tempfile
 from typing import ClassVar, Final, override
-from xml.etree import ElementTree as ET
 
 import msgspec
 
@@ -24,6 +24,7 @@ from quorate.model.resources.properties import PropertyApplyMode, PropertyDefini
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.text.error_lines import error_lines
+from quorate.resources.domain_definition import read_definition, required_disks, with_lasting_tpm
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_file, check_tool
@@ -132,7 +133,7 @@ class VirtualMachine(ResourceType):
         checks = [virsh, check_file("definition", path, is_compared=True)]
         if request.is_running or not virsh.passed:
             return tuple(checks)
-        disks = (check_file("definition", disk) for disk in await in_thread(_disks_in, path))
+        disks = (check_file("definition", disk) for disk in required_disks(await in_thread(read_definition, path)))
         checks += (unknown_before_dependencies(one, request) for one in disks)
         result = await self._virsh("version", "--daemon", timeout_ms=int(CONFIG_TEST_TIMEOUT_S * 1000))
         words, output = "libvirt can be reached", error_lines(result.output)
@@ -175,16 +176,25 @@ class VirtualMachine(ResourceType):
                 await self._virsh_checked("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks
-        if (defined := await in_thread(_domain_name_in, settings.definition)) not in ("", domain):
+        definition = await in_thread(read_definition, settings.definition)
+        if (defined := definition.findtext("name", "")) not in ("", domain):
             # libvirt would create this other VM, and nothing would stop it.
             raise CannotComeOnlineHere(
                 f"{settings.definition} describes the machine {defined}; set domain={defined}, or another definition"
             )
         await self._wait_until_gone(domain)
         self._created = domain
-        await self._virsh_checked("create", settings.definition, "--paused")
+        await self._create(settings.definition, with_lasting_tpm(definition, self.context.resource_id))
         await self._register_process(domain)
         await self._virsh_checked("resume", domain)
+
+    async def _create(self, path: str, changed_definition: str) -> None:
+        with contextlib.ExitStack() as files:
+            if changed_definition:
+                file = files.enter_context(tempfile.NamedTemporaryFile(suffix=".xml", dir="/run", buffering=0))
+                file.write(changed_definition.encode())
+                path = file.name
+            await self._virsh_checked("create", path, "--paused")
 
     async def _wait_until_gone(self, domain: str) -> None:
         try:
@@ -306,21 +316,6 @@ class VirtualMachine(ResourceType):
             return await run_one_shot(self.context, program, timeout_ms)
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('libvirt-clients')}") from problem
-
-
-def _domain_name_in(definition: str) -> str:
-    try:
-        return ET.parse(definition).findtext("name", "")  # noqa: S314 - only root can change this file
-    except OSError, ET.ParseError, ValueError, LookupError:
-        return ""
-
-
-def _disks_in(definition: str) -> list[str]:
-    try:
-        sources = ET.parse(definition).iterfind("devices/disk/source")  # noqa: S314 - only root can change this file
-    except OSError, ET.ParseError, ValueError, LookupError:
-        return []
-    return [path for one in sources if (path := one.get("file") or one.get("dev")) and not one.get("startupPolicy")]
 
 
 def _marker(assignment: int) -> str:
