@@ -32,6 +32,7 @@ from quorate.model.cluster.membership import ClusterFormationRecord
 from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.common_properties import CLUSTER_SCHEMA, GROUP_SCHEMA, NODE_SCHEMA, RESOURCE_SCHEMA
 from quorate.model.problems import Refused
+from quorate.model.resources.local_state import LocalState, StatePath
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import EMPTY_RESOURCE_FLAGS, Assignment, ResourceFlags, ResourceSpec
@@ -155,6 +156,12 @@ class GroupStage(Stage):
     def uses_unit(self, name: str, unit: str) -> Iterable[str]:
         spec = self.cluster.view.resources[self._resource(name)].record
         self.cluster.put(keys.SPEC_RESOURCE + spec.id, replace(spec, type=f"systemd:{unit}"))
+        return self.settle()
+
+    def keeps(self, name: str, path: str, node: str) -> Iterable[str]:
+        """The node has found data of the resource on its own disk."""
+        found = LocalState(node=self._number(node), paths=(StatePath(path=path),))
+        self.cluster.put(keys.LOCAL_STATE + self._resource(name), found)
         return self.settle()
 
     def other_type(self, name: str) -> Iterable[str]:
@@ -459,6 +466,7 @@ class GroupStage(Stage):
         Verb("{name} starts again", starts_again),
         Verb("{name} uses the unit {unit}", uses_unit),
         Verb("{name} reports the unit {unit} as {state}", reports_unit),
+        Verb("{name} keeps {path} on {node}", keeps),
         Verb("{name} starts nowhere", fails_to_start),
         Verb("{name} stops slowly", stops_slowly),
         Verb("{name} has stopped", has_stopped),

@@ -53,6 +53,7 @@ WRITE_S: Final = 0.02
 STEP_S: Final = 10.0
 """The coordinator looks for alerts after so many seconds."""
 _EVENTS: Final = {
+    r"\w+ keeps \S+ on (\w+)": "keeps data",
     r"group (\S+).*": "created",
     r"(\S+) is known to be off": "fenced",
     r"node (\S+) is put in maintenance": "maintained",
@@ -215,6 +216,7 @@ class ReaderStage(GroupStage):
         node = self._number(name)
         record = EvictedNode(node=node, name=name, at="", at_s=self.cluster.wall_s(), author="ann")
         self._happens("evicted", name)
+        self.cluster.commit((), [Delete(keys.group_status_key(*one)) for one in self.view.facts if one[0] == node])
         self.cluster.commit((), node_deletion_writes(self.view, self.view.nodes[node].record, record, []))
         self.cluster.commit((), [Delete(keys.KEY_ROTATION)])  # the keys were replaced
         return self.settle()

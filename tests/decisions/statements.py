@@ -141,6 +141,7 @@ class Truth:
         is_open = self.is_up(node) and self.asked(node) in {"", "resumed"} and not self.times("maintained", node)
         has_copy = self.has_data(node) or not any(event.what == "copied" for event in self.events)
         has_copy = has_copy and not self.times("replica stalls", node)
+        has_copy = has_copy and all(event.subject == node for event in self.events if event.what == "keeps data")
         return is_open and is_possible and has_copy and not self.has_rival(node) and not self.times("lacks unit", node)
 
     def are_best(self, nodes: list[str]) -> bool:
@@ -336,6 +337,11 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     r"{N} already ha[sd] a group of the same anti-affinity class": lambda t, n: t.has_rival(n),
     r"{N} ha[sd] no systemd unit": lambda t, n: t.times("lacks unit", n),
+    r"{G} can run only on node {N}: resource \S+ keeps data": lambda t, g, n: t.times("keeps data", n),
+    r"{N} does not have the data of resource {R} \(\S+ on {N}\)": lambda t, n, _, home: (
+        t.times("keeps data", home) and n != home
+    ),
+    r"quorate resource set {G}/{R} disposable_paths": lambda t, g, r: t.view.resources[r].record.group == g,
     # nodes
     r"{N} is up": lambda t, n: t.is_up(n),
     r"^{N} is down": lambda t, n: not t.is_joining(n),

@@ -101,6 +101,8 @@ mkdir -p /etc/libvirt /run/libvirt
 cat > /etc/libvirt/qemu.conf <<END
 user = "root"
 group = "root"
+swtpm_user = "root"
+swtpm_group = "root"
 security_driver = "none"
 stdio_handler = "file"
 cgroup_controllers = []

@@ -161,7 +161,7 @@ def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(
             f"{fresh}; systemctl daemon-reload; systemctl start postgresql",
         )
     assert where(lab, "pg_isready") == [1, 2, 3]
-    with group(lab, f"db --type systemd:postgresql@{version}-main"):
+    with group(lab, f"db --type systemd:postgresql@{version}-main disposable_paths=/var/lib/postgresql"):
         refused = quorate(lab, 1, "resource", "create", "pg", "--group", "g", "--type", "systemd:postgresql")
         assert f"only starts other units; use systemd:postgresql@{version}-main" in " ".join(refused.stderr.split())
         assert refused.returncode == 2

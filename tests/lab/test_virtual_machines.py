@@ -21,7 +21,7 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.needs("systemd", "libvirt", "qemu", "procps"),
+    pytest.mark.needs("systemd", "libvirt", "qemu", "tpm", "procps"),
 ]
 
 TIMEOUT_S = 60.0
@@ -155,6 +155,29 @@ def test_imported_machine_migrates_although_its_name_is_the_id_of_another_machin
     until("it runs on node2", lambda: "." in output_of_guest(lab, 2, IMPORTED_SERIAL), TIMEOUT_S)
     assert "B" not in output_of_guest(lab, 2, IMPORTED_SERIAL)
     assert run(lab, 1, "virsh", "domid", "guest").strip() == other
+
+
+def test_machine_with_a_local_tpm_and_uefi_is_refused_and_its_tpm_outlasts_a_stop(lab: Lab) -> None:
+    uefi = '<loader readonly="yes" type="pflash">/usr/share/OVMF/OVMF_CODE_4M.fd</loader>'
+    uefi += '<nvram template="/usr/share/OVMF/OVMF_VARS_4M.fd"/>'
+    (lab.directory / "shared/sealed.xml").write_text(
+        f"""<domain type="qemu"><name>sealed</name><memory unit="MiB">64</memory>
+        <os><type arch="x86_64" machine="q35">hvm</type>{uefi}</os><features><acpi/></features>
+        <devices><tpm model="tpm-tis"><backend type="emulator" version="2.0"/></tpm></devices></domain>"""
+    )
+    add = ("add", "sealed", "--vm", f"{SHARED_MOUNT_POINT}/sealed.xml", "stop_grace_s=0")
+    paths = "/var/lib/libvirt/qemu/nvram/sealed_VARS.fd,/var/lib/libvirt/swtpm"
+    assert f"disposable_paths={paths}" in quorate(lab, 1, *add).stderr
+    quorate_output(lab, 1, *add, "--possible-owner", "node2")
+    states = ("find", "/var/lib/libvirt/swtpm", "-name", "*.permall")
+    assert len(before := run(lab, 2, *states).split()) == 1
+    quorate_output(lab, 1, "group", "stop", "sealed", "--wait")
+    assert run(lab, 2, *states).split() == before
+    quorate_output(lab, 1, "group", "start", "sealed", "--wait")
+    assert run(lab, 2, *states).split() == before
+    quorate_output(lab, 1, "resource", "set", "sealed/server", "--possible-owner", "node1,node2")
+    assert "sealed_VARS.fd" in quorate(lab, 1, "group", "move", "sealed", "--to", "node1").stderr
+    quorate_output(lab, 1, "remove", "sealed", "--yes")
 
 
 def test_virtual_machine_ends_with_the_lease_of_its_node(lab: Lab) -> None:

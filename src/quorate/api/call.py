@@ -9,6 +9,7 @@ from typing import Any, Final, Protocol
 
 from quorate.api.failure_reasons import failure_reasons, pending_reasons
 from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
+from quorate.api.local_state import LocalStateCheck
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
@@ -188,7 +189,8 @@ class ApiCall[InputT: Value](LocalValue):
         began_s = context.wall_time_s()
         change_context = self.change_context()
         committed, change_id = self.committed, self.query.get("change_id", "")
-        begun = committed or await commit_command(context, command, change_context)
+        verify = LocalStateCheck(context, self.query_node)
+        begun = committed or await commit_command(context, command, change_context, verify)
         if change_id and committed is None and (begun.existed or not begun.result.changed):
             committed = await find_committed_change(context, change_id, self.author)
             begun = committed or begun

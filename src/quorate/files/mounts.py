@@ -36,6 +36,8 @@ class Mount:
     """The ID of the parent mount."""
     peer_group: str = ""
     """The mount's propagation peer group. Empty if it is not `shared`."""
+    root: Path = Path("/")
+    """The directory of the file system that appears at `point`. A bind mount can show a part of it."""
 
 
 def find_containing_mount(path: Path, mountinfo: Path = MOUNTINFO_PATH) -> Mount:
@@ -131,7 +133,7 @@ def all_mounts(mountinfo: Path = MOUNTINFO_PATH) -> Iterator[Mount]:
     """Return every mount of this process's mount namespace. May raise OSError."""
     for line in os.fsdecode(mountinfo.read_bytes()).split("\n")[:-1]:
         left, _, right = line.partition(" - ")
-        number, parent, device, _, point, options = left.split(" ", 5)
+        number, parent, device, root, point, options = left.split(" ", 5)
         kind, source, more = right.split(" ", 2)
         major, _, minor = device.partition(":")
         yield Mount(
@@ -144,6 +146,7 @@ def all_mounts(mountinfo: Path = MOUNTINFO_PATH) -> Iterator[Mount]:
             options=frozenset((*options.partition(" ")[0].split(","), *more.split(","))),
             parent=int(parent),
             peer_group=options.partition(" shared:")[2].partition(" ")[0],
+            root=Path(_unescaped(root)),
         )
 
 

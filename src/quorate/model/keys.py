@@ -91,6 +91,9 @@ CHECKPOINT_DATA = "checkpoint-data/"
 REPLICATION = "replication/"
 """The authoritative replication state of each replicated resource, by resource."""
 
+LOCAL_STATE = "local-state/"
+"""The data that a resource keeps on the own disk of one node, by resource. Unlike a status, it outlives an eviction."""
+
 GROUP_DATA = "group-data/"
 """Keys that a group's programs have stored, by group. Not cached."""
 
@@ -162,6 +165,7 @@ CACHED_PREFIXES = (
     BACKUP_STATUS,
     CHECKPOINT,
     REPLICATION,
+    LOCAL_STATE,
 )
 """Prefixes of the keys that every node caches. Tokens and the change history are read from the store on demand."""
 

@@ -26,7 +26,16 @@ from quorate.model.base import LocalValue, Value, decode, replace
 from quorate.model.history.change_id import ULID_RANDOM_BYTES, create_change_id
 from quorate.model.kinds import kind_of_key
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused, error, warning
-from quorate.model.records import CommitResult, Guard, KeyAbsent, KeyUnchanged, Put, StoreSnapshot, unchanged_guard
+from quorate.model.records import (
+    CommitResult,
+    Guard,
+    KeyAbsent,
+    KeyUnchanged,
+    Put,
+    StoreSnapshot,
+    Write,
+    unchanged_guard,
+)
 from quorate.model.security.secret_rule import secrets_in_text
 from quorate.ports.store import CommitOutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
@@ -59,6 +68,8 @@ def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
 
 type Command[A: Value] = Callable[[ClusterView, ChangeContext], Transaction[A]]
 type CommandWithSnapshot[A: Value] = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
+type WriteCheck = Callable[[Sequence[Write]], Awaitable[None]]
+"""A rule that needs facts from the machines. It sees the writes before the commit, and may raise Refused."""
 
 MAX_COMMIT_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
@@ -164,7 +175,7 @@ async def execute[A: Value](context: Context, command: Command[A], change_contex
 
 
 async def commit_command[A: Value](
-    context: Context, command: Command[A], change_context: ChangeContext
+    context: Context, command: Command[A], change_context: ChangeContext, verify: WriteCheck | None = None
 ) -> CommittedChange[A]:
     """Run and commit a command like `execute`, but return the store revision as well as the result."""
 
@@ -172,7 +183,7 @@ async def commit_command[A: Value](
         del snapshot
         return command(view, change_context)
 
-    return await _execute(context, (), without_snapshot, change_context)
+    return await _execute(context, (), without_snapshot, change_context, verify)
 
 
 async def execute_with_snapshot[A: Value](
@@ -186,7 +197,11 @@ async def execute_with_snapshot[A: Value](
 
 
 async def _execute[A: Value](
-    context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
+    context: Context,
+    read_keys: tuple[str, ...],
+    command: CommandWithSnapshot[A],
+    change_context: ChangeContext,
+    verify: WriteCheck | None = None,
 ) -> CommittedChange[A]:
     snapshot = StoreSnapshot(context.view.position, ())
     is_current = bool(read_keys)
@@ -204,6 +219,8 @@ async def _execute[A: Value](
             snapshot = await read_store(context, read_keys)
             await wait_for_cache(context, snapshot.position.revision)
         change = await retry_with_types_loaded(change_context.types, decide)
+        if verify is not None:
+            await verify(change.writes)
         if change_context.preview:
             raise DryRunFinished(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:

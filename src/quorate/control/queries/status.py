@@ -45,6 +45,7 @@ from quorate.control.queries.unserved_clients import unserved_client_problems
 from quorate.control.rules.placement_warnings import violated_placement_warnings
 from quorate.core.alerts.local_alerts import receiver_filter_problems
 from quorate.core.explain.commits import blocked_commits
+from quorate.core.explain.local_state import group_state_problems, local_state_problems
 from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.explain.remedies import (
     is_admission_refused,
@@ -222,7 +223,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.cluster is not None:
         backup_status = view.backup.record if view.backup is not None else BackupStatus()
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
-    found += checkpoint_save_errors(view)
+    found += checkpoint_save_errors(view) + local_state_problems(view)
     found += etcd_member_problems(view)
     for node in outdated_members(view):
         name = node_name(view, node)
@@ -338,7 +339,7 @@ def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
             own = view.groups[group].record.name
             if copying := [node_name(view, one) for one in catching_up_nodes(view, group)]:
                 found.append(warning("replicas_not_ready", where=f"group.{own}", group=own, nodes=join_names(copying)))
-            else:
+            elif not any(group_state_problems(view, view.groups[group].record)):  # that error has the remedy
                 stuck.append(own)
         if stuck:
             name, named = node_name(view, node), join_names(sorted(stuck), "or")

@@ -57,6 +57,7 @@ def deletion_effects(plan: Plan, spec: ResourceSpec) -> Iterator[Effect]:
             yield error("host_node_not_available", where=f"resource.{name}", resource=name, nodes=", ".join(down))
         yield from (unchanged_guard(keys.member_key(node), known) for node, known in view.authority.members.items())
     yield delete(keys.RESOURCE_DATA + spec.id)
+    yield from [delete(keys.LOCAL_STATE + spec.id)] if spec.id in view.local_state else []
     yield from [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
     yield from (delete(keys.replica_status_key(node, spec.id)) for node in view.replicas.get(spec.id, {}))
     yield from checkpoint_deletions(view, spec.id, spec.checkpoints)

@@ -15,6 +15,7 @@ from quorate.core.explain.clones import describe_instances, describe_kept_offlin
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.health_check import describe_check_state, failing_check_remedy
 from quorate.core.explain.keep_running import explain_kept_running, may_still_run
+from quorate.core.explain.local_state import group_state_problems
 from quorate.core.explain.pending_decision import describe_pending_decisions
 from quorate.core.explain.placement_cause import PlacementCause, explain_placement_cause
 from quorate.core.explain.remedies import (
@@ -153,6 +154,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         and owner in view.nodes.keys() - view.authority.up().keys()
     ):
         remedies = [*steps_to_bring_node_up(view, owner, decision_time.wall_s)]
+    local_state = list(group_state_problems(view, group))
     findings = (*(part for why in obstacles for part in parts.get(why, (why,))), *next_decisions.waits)
     return GroupStateExplanation(
         group=group.name,
@@ -161,12 +163,14 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         running=not obstacles,
         arrival=arrival.clause,
         equally_good=tuple(sorted(one.name for one in best if not one.owner)) if any(one.owner for one in best) else (),
-        why_here=_why_here(view, group, assignment, arrival, nodes) if assignment and not obstacles else (),
+        why_here=(*_why_here(view, group, assignment, arrival, nodes), *(one.what for one in local_state))
+        if assignment and not obstacles
+        else (),
         why_not_running=tuple(obstacles),
         findings=_unique(*(findings or obstacles)) if obstacles else (),
         due_now=next_decisions.decision_sentences,
         waits_for=next_decisions.waits,
-        what_would_help=_unique(maintenance_end, *remedies),
+        what_would_help=_unique(maintenance_end, *remedies, *(one.remedy for one in local_state)),
         resource_steps={why: _unique(maintenance_end, *steps) for why, steps in resource_steps.items()},
         nodes=nodes,
         embedded_failures=_embedded_failures(view, group.id, owner),

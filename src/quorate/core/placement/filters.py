@@ -4,6 +4,7 @@ A node must meet these constraints, in this order. The first violation is shown 
 
 - The node accepts groups at all (`state.node_obstacle`).
 - The node is a possible owner of every resource of the group.
+- No other node has data of the group on its own disk.
 - The node has the labels, systemd units, resource types and replicas that the group needs.
 - The clone instances that the group depends on are healthy on the node.
 - The placement violates no enforced anti-affinity or affinity rule.
@@ -17,12 +18,13 @@ from typing import Final
 from quorate.core.eligibility.checks import missing_label_reason
 from quorate.core.eligibility.missing_types import missing_type_reason, possibly_missing_types, unreported_type_reason
 from quorate.core.eligibility.unit_control import missing_unit_reason, systemd_unit_names
+from quorate.core.placement.local_state import state_homes
 from quorate.core.placement.readers import needs_local_read_replica, read_replica_obstacle
 from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_REASON_CODES, PlacementState
 from quorate.core.view.clones import clone_dependency_obstacle, nodes_with_required_instances
 from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY_KINDS
-from quorate.model.base import LocalValue
+from quorate.model.base import LocalValue, replace
 from quorate.model.resources.clones import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, should_group_be_online
 
@@ -36,6 +38,7 @@ INTER_GROUP_REASON_CODES: Final = CLONE_INSTANCE_REASON_CODES | {
 """Reason codes that exclude a node because of other groups, and so can clear when those move."""
 CONSTRAINT_REASON_CODES: Final = INTER_GROUP_REASON_CODES | {
     "not_possible_owner",
+    "lacks_local_state",
     "label_missing",
     "type_awaited",
     "type_missing",
@@ -155,6 +158,8 @@ class Requirements(LocalValue):
     """What one group requires of its node, calculated once for all nodes."""
 
     allowed: frozenset[int] | None
+    homes: tuple[Reason, ...]
+    """The nodes that have data of the group on their own disks."""
     labels: tuple[str, ...]
     units: tuple[str, ...]
     """The systemd units that the node must have."""
@@ -179,6 +184,7 @@ class Requirements(LocalValue):
     def is_unconstrained(self) -> bool:
         """True if every node can own the group."""
         requirements = (
+            self.homes,
             self.labels,
             self.units,
             self.types,
@@ -205,6 +211,7 @@ def placement_requirements(
     own = instance_node(group.id)
     return Requirements(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
+        state_homes(placement_state.view, group),
         group.needs_labels,
         systemd_unit_names(members.values()),
         possibly_missing_types(placement_state.view, members.values()),
@@ -224,6 +231,9 @@ def violated_constraint(
     """Return the first hard constraint that keeps the group off `node`, or None if all constraints are met."""
     if requirements.allowed is not None and node not in requirements.allowed:
         return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
+    for home in requirements.homes:
+        if home.node != node:
+            return replace(home, node=node)
     if (
         requirements.labels
         and (found := missing_label_reason(placement_state.view, requirements.labels, node)) is not None

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from ipaddress import ip_address
-from typing import Final
 
 from quorate.core.group_run.ports import last_ports
 from quorate.core.group_run.probation import known_good_digests
@@ -15,14 +14,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import referenced_resources, transitive_closure
 from quorate.model.resources.health_check import CommandCheck, parse_health_check
+from quorate.model.resources.moving_paths import MOUNT_POINT_PROPERTIES, paths_moving_with
 from quorate.model.resources.node_overrides import effective_values, without_overrides
 from quorate.model.resources.probation import health_check_digest
 from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.virtual_ips import VIRTUAL_IP_PROPERTIES, virtual_ip
 from quorate.model.resources.workload import TRANSITIONAL_STATES, ResourceSpec
-
-_MOUNT_POINT_PROPERTIES: Final = {"file_system": "mount_point", "ocf:heartbeat:Filesystem": "directory"}
-_PATH_PROPERTIES: Final = _MOUNT_POINT_PROPERTIES | {"ocf:heartbeat:symlink": "link"}
 
 
 def plan_checks(view: ClusterView, node: int, key: str, groups: Iterable[str]) -> dict[str, CheckInputs]:
@@ -69,7 +66,7 @@ def _request(view: ClusterView, spec: ResourceSpec, node: int, health_check_prog
         ),
         peers={one.record.name: one.record.fabric_address for own, one in sorted(view.nodes.items()) if own in peers},
         ports=() if is_running else _ports(view, spec, node),
-        mount_point=str(values.get(_MOUNT_POINT_PROPERTIES.get(spec.type, "")) or ""),
+        mount_point=str(values.get(MOUNT_POINT_PROPERTIES.get(spec.type, "")) or ""),
         file_owners=owners,
         file_owners_node=owners_node,
         health_check_program=health_check_program,
@@ -102,7 +99,7 @@ def _ports(view: ClusterView, spec: ResourceSpec, node: int) -> tuple[tuple[str,
 
 
 def _file_owners(view: ClusterView, spec: ResourceSpec, node: int) -> tuple[str, dict[str, str]]:
-    for other, known in sorted(view.readiness.items()) if spec.type in _MOUNT_POINT_PROPERTIES else ():
+    for other, known in sorted(view.readiness.items()) if spec.type in MOUNT_POINT_PROPERTIES else ():
         result = known.record.resources.get(spec.id)
         if other != node and other in view.nodes and result is not None and result.file_owners:
             return view.nodes[other].record.name, result.file_owners
@@ -111,7 +108,9 @@ def _file_owners(view: ClusterView, spec: ResourceSpec, node: int) -> tuple[str,
 
 def moving_paths(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the mount points and checkpoints of all resources, whose content moves between nodes."""
-    return tuple(sorted({path for known in view.stored_resources.values() for path in _paths(known.record, node)}))
+    return tuple(
+        sorted({path for known in view.stored_resources.values() for path in paths_moving_with(known.record, node)})
+    )
 
 
 def absent_paths_and_addresses(view: ClusterView, node: int) -> tuple[str, ...]:
@@ -119,11 +118,5 @@ def absent_paths_and_addresses(view: ClusterView, node: int) -> tuple[str, ...]:
     found = set[str]()
     for known in view.stored_resources.values():
         if not is_online_on(view, spec := known.record, node):
-            found.update(_paths(spec, node), [virtual_ip(spec, node)])
+            found.update(paths_moving_with(spec, node), [virtual_ip(spec, node)])
     return tuple(sorted(found - {""}))
-
-
-def _paths(spec: ResourceSpec, node: int) -> Iterator[str]:
-    yield from (one.path for one in spec.checkpoints)
-    if path := effective_values(spec.properties, str(node)).get(_PATH_PROPERTIES.get(spec.type, "")):
-        yield str(path)

@@ -52,6 +52,7 @@ from quorate.model.resources.clones import (
     instance_resource_spec,
     strip_instance_suffix,
 )
+from quorate.model.resources.local_state import LocalState
 from quorate.model.resources.names import full_name
 from quorate.model.resources.readiness import ReadinessStatus
 from quorate.model.resources.registered_type import RegisteredType
@@ -213,6 +214,8 @@ class ClusterView:
         """Each replicated resource's record of its primary, synchronous standbys and out-of-sync replicas."""
         self.replicas: dict[str, dict[int, Versioned[ReplicaStatus]]] = {}
         """What each node reports about its replica, by resource and node."""
+        self.local_state: dict[str, Versioned[LocalState]] = {}
+        """The data that only one node has on its own disk, by resource."""
         self.quorum: Versioned[QuorumSpec] | None = None
         self.forced: Versioned[ForcedQuorum] | None = None
         self.quorum_statuses: dict[int, Versioned[QuorumStorageStatus]] = {}
@@ -338,6 +341,9 @@ class ClusterView:
                 record.put(self.checkpoints, (resource, own), CheckpointState)
             case keys.REPLICATION:
                 record.put(self.replication, name, ReplicationRecord)
+                self._touch_group_of(name)
+            case keys.LOCAL_STATE:
+                record.put(self.local_state, name, LocalState)
                 self._touch_group_of(name)
             case _ if prefix in _TABLES:
                 _TABLES[prefix](self, name, record)

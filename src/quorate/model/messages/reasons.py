@@ -409,6 +409,11 @@ REASONS: Final[Messages] = {
         "the replica of resource {subject:RESOURCE} on {node} is not in sync",
         cause="The replica first needs a full resync. Then the group can run there.",
     ),
+    "lacks_local_state": Message(
+        "{node} does not have the data of resource {subject:RESOURCE} ({detail:PATHS on NODE})",
+        cause="The resource keeps data on the own disk of one node. On another node, it would serve other data.",
+        remedy="put the data on a disk of the group, use a type with replicas, or name them in disposable_paths",
+    ),
     "loss_accepted": Message(
         "{subject:USER} accepted the loss of changes that only missing replicas have{because:[: REASON]}",
         cause="A person let the group continue without the missing replicas. The decision holds only this time.",

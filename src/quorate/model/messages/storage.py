@@ -1,10 +1,15 @@
-"""Messages about quorum storage: the shared disk, directory or object store that breaks ties."""
+"""Messages about the data of services, and about quorum storage: the disk, directory or bucket that breaks ties."""
 
 from __future__ import annotations
 
 from typing import Final
 
 from quorate.model.messages.message import Message, Messages
+
+_WAYS_OUT: Final = (
+    "put the data on a shared or replicated disk of the group; or use PostgreSQL or Redis with replicas "
+    "(docs/howto/local-data.md); or, if the service may lose these data, say so"
+)
 
 PROBLEMS: Final[Messages] = {
     "data_disk_nearly_full": Message(
@@ -28,6 +33,18 @@ PROBLEMS: Final[Messages] = {
         cause="Two users of one disk could mount it on two nodes, and destroy its data. A disk belongs to a resource "
         "that names it, or that has used a disk with this UUID at its last start.",
         remedy="give another disk, or delete {resource} first",
+    ),
+    "group_has_local_state": Message(
+        "group {group} can run only on {node!n}: resource {resource} keeps data in {paths}, which no other node has",
+        cause="The data are on the own disk of this node. On another node, the service would start with other data, so "
+        "the group does not move or fail over.",
+        remedy=f"{_WAYS_OUT}: quorate resource set {{resource!q}} {{setting:disposable_paths=PATHS}}",
+    ),
+    "local_state_refused": Message(
+        "resource {resource} would keep data in {paths} on its node's own disk, and a failover would leave them behind",
+        cause="The unit, the agent's parameters, a writable volume or the virtual machine names these "
+        "paths, or the service has them open. After a failover, clients would get the other data of the next node.",
+        remedy=f"{_WAYS_OUT}: {{setting:disposable_paths=PATHS}}",
     ),
     "light_credentials_ambiguous": Message(
         "the table [azure] has both account_key and sas_token",

@@ -32,6 +32,7 @@ from quorate.node.quorum.light_witness_config import light_witness_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import check_witness_reachable
 from quorate.node.tasks.resources.disk_claims import quorum_disk_conflicts
+from quorate.node.tasks.resources.local_state import find_state_of_new_resource
 from quorate.node.validation.facts import collect_facts, mtu_by_address, priority_warnings, resolve_host_names
 from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
@@ -39,6 +40,7 @@ from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.command_lines import python_module_argv
+from quorate.runtime.disk_executor import DiskExecutor
 from quorate.runtime.process_setup import quorate_environment
 from quorate.schema.probes import MachineProbeResults, ProbePlan
 from quorate.schema.support import MachineDescription
@@ -85,7 +87,7 @@ class ApiContext:
         self._stop_node = stop_node
         self.control = hosts.control
         self.newest_witness_log = WitnessLogPositionFile(context.file_paths.seen_witness_log).newest
-        self.check_node = PreflightRunner().run
+        self.check_node = PreflightRunner(owns_machine=context.file_paths.owns_machine).run
         self.request_readiness_check: Callable[[Collection[str]], float] = lambda _: 0.0
         """The background tasks replace it, before the API starts."""
         self.stranded_pair: Callable[[], StrandedPair | None] = lambda: None
@@ -203,12 +205,15 @@ class ApiContext:
 class PreflightRunner:
     """Runs preflight checks on this node, with limited concurrency."""
 
-    def __init__(self, timeout_s: float = PREFLIGHT_TIMEOUT_S) -> None:
-        self._timeout_s = timeout_s
+    def __init__(self, timeout_s: float = PREFLIGHT_TIMEOUT_S, *, owns_machine: bool = True) -> None:
+        self._timeout_s, self._owns_machine = timeout_s, owns_machine
+        self._disk = DiskExecutor("a disk", timeout_s, is_shared=True)
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_PREFLIGHTS)
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Check in a subprocess whether this node can run the requested resource. Return None on timeout."""
+        if request.finds_state:  # it runs no code of a type
+            return await find_state_of_new_resource(request, self._disk) if self._owns_machine else PreflightResult()
         argv = python_module_argv("quorate.resource_host.node_check")
         program = ChildProgram(
             argv, timeout_s=self._timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()

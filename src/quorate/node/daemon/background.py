@@ -57,6 +57,7 @@ from quorate.node.tasks.monitoring.peer_reachability import PeerReachabilityTask
 from quorate.node.tasks.monitoring.readiness import ReadinessTask
 from quorate.node.tasks.monitoring.service_probes import ServiceProbeTask
 from quorate.node.tasks.resources.checkpoints import CheckpointTask
+from quorate.node.tasks.resources.local_state import LocalStateTask
 from quorate.node.tasks.resources.stray_resources import StrayResourceProbeTask
 from quorate.node.tasks.resources.type_reports import TypeReportTask
 from quorate.node.tasks.resources.unit_control import UnitControlTask
@@ -102,6 +103,7 @@ class BackgroundTasks:
         self.units = UnitControlTask(context)
         self.servers = UnmanagedServerTask(context, os.getppid())
         self.checks = NodeCheckTask(context)
+        self.local_state = LocalStateTask(context)
         self.readiness = ReadinessTask(context, api.secret_keys)
         api.request_readiness_check = self.readiness.request
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
@@ -178,7 +180,7 @@ class BackgroundTasks:
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.catch_errors
         waiting = (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate, self.readiness)
-        for task in (*waiting, self.rolling_update, self.metrics_endpoint):
+        for task in (*waiting, self.local_state, self.rolling_update, self.metrics_endpoint):
             task.wake.on_change(batch)
         with contained("networks"):
             self.networks.on_change(batch)
@@ -212,6 +214,7 @@ class BackgroundTasks:
             "networks": self.networks.run,
             "resource types": self.types.run,
             "readiness": self.readiness.run,
+            "local state": self.local_state.run,
             "list of servers": self.servers.save,
             "compaction": self.compaction.run,
             "disk space": self.disk_space.run,

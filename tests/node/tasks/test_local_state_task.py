@@ -1,0 +1,180 @@
+"""A node finds the data of real processes, units, containers and virtual machines on its own disk."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import pytest
+from in_memory.commands_run import make_group, make_resource, run
+from in_memory.node_in_memory import faces_world
+from in_memory.task_context import GivenContext
+
+from quorate.control.groups.resource_definition import change_resource
+from quorate.core.explain.local_state import local_state_problems
+from quorate.files.mounts import Mount, all_mounts
+from quorate.files.open_files import LOCAL_FILE_SYSTEMS, mount_of
+from quorate.model.resources.local_state import StatePath, is_transient, summarize_paths
+from quorate.node.tasks.resources.declared_state import container_state, declared_state, unit_state
+from quorate.node.tasks.resources.local_state import LocalStateTask
+from quorate.node.tasks.resources.state_search import StateSearch
+from quorate.schema.resources import ResourceChange
+from quorate.wire.handles import ProcessHandle, handle_to_json
+
+
+@pytest.fixture
+def disk():
+    """A directory on this machine's own disk. Those of pytest are temporary, so nothing in them is state."""
+    (build := Path(__file__).resolve().parents[3] / "build").mkdir(exist_ok=True)
+    if is_transient(str(build)) or mount_of(str(build), list(all_mounts())).type not in LOCAL_FILE_SYSTEMS:
+        pytest.skip("the repository is not on a local disk")
+    with tempfile.TemporaryDirectory(dir=build, prefix="disk") as made:
+        yield Path(made)
+
+
+@contextlib.contextmanager
+def holding(directory, files):
+    """Run a process that has these files open, each with its mode."""
+    with contextlib.ExitStack() as stack:
+        opened = []
+        for name, mode in files.items():
+            (path := directory / name).parent.mkdir(exist_ok=True)
+            path.write_text("x")
+            opened.append(stack.enter_context(path.open(mode)).fileno())
+        process = stack.enter_context(subprocess.Popen(("cat",), stdin=subprocess.PIPE, pass_fds=opened))
+        yield process.pid
+
+
+def names(found, directory):
+    return sorted(os.path.relpath(one.path, directory) for one in found)
+
+
+def test_only_files_that_are_read_and_written_are_state(disk):
+    state = {"sales.db": "r+", "topic/00000000000000000000.log": "r+"}
+    others = {"settings": "r", "output": "a", "trail": "a+", "app.log": "r+", "app.pid": "r+", "cache/page": "r+"}
+    with holding(disk, state | others | {"empty": "w+", "deleted": "r+", "mine/file": "r+"}) as pid:
+        (disk / "deleted").unlink()
+        assert names(StateSearch([f"{disk}/mine"]).while_online((), [pid], 0, ()), disk) == sorted(state)
+
+
+def test_finding_outlasts_the_open_file_until_the_file_is_gone(disk):
+    with holding(disk, {"sales.db": "r+"}) as pid:
+        found = StateSearch(()).while_online((), [pid], 0, ())
+    assert StateSearch(()).while_online((), (), 0, found) == found != ()
+    (disk / "sales.db").unlink()
+    assert StateSearch(()).while_offline((), 0, found) == found, "its disk may only be unmounted"
+    assert StateSearch(()).while_online((), (), 0, found) == ()
+
+
+def test_leftovers_of_an_installation_count_only_once_the_service_writes_there(disk):
+    (disk / "ibdata1").write_text("x")
+    guess, changed_s = [StatePath(path=str(disk), evidence="guessed")], (disk / "ibdata1").stat().st_mtime
+    assert StateSearch(()).before_creation(guess, ()) == tuple(guess)
+    assert StateSearch(()).while_online(guess, (), changed_s + 1, ()) == ()
+    assert names(StateSearch(()).while_online(guess, (), changed_s - 1, ()), disk) == ["ibdata1"]
+    assert StateSearch(()).while_offline(guess, changed_s + 1, ()) == tuple(guess)
+    assert StateSearch(()).while_offline(guess, changed_s + 3600, ()) == ()
+
+
+def test_symlink_to_a_disk_of_the_group_is_no_local_state(disk):
+    (disk / "data").symlink_to("/srv/not-mounted-here/data")
+    declared = [StatePath(path=f"{disk}/data", evidence="declared")]
+    assert StateSearch(["/srv/not-mounted-here"]).before_creation(declared, ()) == ()
+
+
+@pytest.mark.parametrize(
+    ("kind", "has_unknown_disk", "is_local"),
+    [
+        ("xfs", False, True),
+        ("nfs4", False, False),
+        ("gfs2", False, False),
+        ("tmpfs", False, False),
+        ("zfs", True, False),
+    ],
+)
+def test_only_a_disk_of_the_node_itself_counts(kind, has_unknown_disk, is_local):
+    mounts = [Mount(Path("/"), "ext4", "/dev/a"), Mount(Path("/elsewhere"), kind, "b")]
+    search = StateSearch((), mounts, has_unknown_disk=has_unknown_disk)
+    assert bool(search.before_creation([StatePath(path="/elsewhere/vm.img", evidence="declared")], ())) == is_local
+
+
+@pytest.mark.parametrize(
+    ("settings", "paths"),
+    [
+        ({}, []),
+        ({"StateDirectory": "shop", "RequiresMountsFor": "/var/lib/shop /var/tmp"}, ["/var/lib/shop"]),
+        ({"StateDirectory": "shop", "DynamicUser": "yes", "User": "shop"}, ["/var/lib/private/shop"]),
+        ({"ReadWritePaths": "-/var/lib/redis -/var/log/redis -/etc/redis /opt/app /srv/app/logs"}, ["/var/lib/redis"]),
+        ({"RequiresMountsFor": "/etc/postgresql/15/main /var/lib/postgresql/15/main"}, ["/var/lib/postgresql/15/main"]),
+        ({"Environment": "A=1 PGDATA=/var/lib/pgsql/data"}, ["/var/lib/pgsql/data"]),
+        ({"User": "mysql"}, ["/var/lib/mysql"]),
+    ],
+)
+def test_unit_names_its_data(settings, paths):
+    unset = ("StateDirectory", "DynamicUser", "ReadWritePaths", "RequiresMountsFor", "User", "Environment")
+    assert [one.path for one in unit_state(dict.fromkeys(unset, "") | settings)] == paths
+
+
+def test_writable_volumes_and_unmapped_ones_of_the_image_are_state():
+    values = {
+        "volumes": ["/srv/a:/a", "/srv/www:/www:ro,z", "/srv/out:/var/log/app", "named:/b/"],
+        "options": "-v /srv/c:/c --mount=type=bind,src=/srv/d,dst=/d,ro --tmpfs /e:size=1m",
+    }
+    image = json.dumps({path: {} for path in ("/a", "/b", "/d", "/e", "/var/cache/app", "/a/db")})
+    assert [(one.path, one.in_container) for one in container_state(values, image)] == [
+        *(("/srv/a", False), ("/var/lib/containers/storage/volumes/named", False), ("/srv/c", False), ("/a/db", True))
+    ]
+
+
+@pytest.mark.parametrize(
+    ("part", "paths"),
+    [
+        ('<devices><disk><source file="/a"/></disk><disk device="cdrom"><source file="/b"/></disk></devices>', ["/a"]),
+        ('<devices><disk><source file="/a"/><readonly/></disk><disk><source dev="/dev/b"/></disk></devices>', []),
+        ('<os firmware="efi"/>', ["/var/lib/libvirt/qemu/nvram/mail_VARS.fd"]),
+        ('<os firmware="efi"><loader stateless="yes"/></os>', []),
+        ('<os><loader type="pflash">/code</loader><nvram>/srv/vars</nvram></os>', ["/srv/vars"]),
+        ('<uuid>AB</uuid><devices><tpm><backend type="emulator"/></tpm></devices>', ["/var/lib/libvirt/swtpm/ab"]),
+        ('<devices><tpm><backend type="emulator"><source path="/srv/t"/></backend></tpm></devices>', ["/srv/t"]),
+        ('<devices><tpm><backend type="passthrough"/></tpm></devices>', ["/dev/tpm0"]),
+    ],
+)
+async def test_virtual_machine_names_its_disks_variables_and_tpm(tmp_path, part, paths):
+    (file := tmp_path / "mail.xml").write_text(f"<domain><name>mail</name>{part}</domain>")
+    assert [one.path for one in await declared_state("virtual_machine", {"definition": str(file)})] == paths
+
+
+def test_message_names_the_directory_of_a_database_but_never_one_of_the_system():
+    files = ["/var/lib/mysql/a", "/var/lib/mysql/b", "/var/lib/mysql/shop/c", "/var/lib/x", "/var/lib/y", "/srv/z/1"]
+    assert summarize_paths(files) == ["/srv/z/1", "/var/lib/mysql", "/var/lib/x", "/var/lib/y"]
+
+
+async def test_owner_records_a_data_file_and_forgets_it_when_it_is_disposable(tmp_path, disk):
+    async with faces_world(tmp_path) as world:
+        await make_group(world)
+        program = {"command_line": sys.executable, "user": "root"}
+        made = await make_resource(world, "server", type="generic_application", properties=program)
+        await world.assign("web", 1)
+        await world.report_states("web", {"server": "online"})
+        context = GivenContext(world.view, world.store, root=tmp_path)
+        task = LocalStateTask(context)
+        with holding(disk, {"sales.db": "r+"}) as pid:
+            context.file_paths.handles.parent.mkdir(parents=True, exist_ok=True)
+            held = [{"resource_id": made.id, "holding": handle_to_json(ProcessHandle(pid, 0))}]
+            context.file_paths.handles.write_text(json.dumps({"held": held}))
+            await task.run_round()
+            await world.caught_up()
+            (problem,) = local_state_problems(world.view)
+            assert problem.remedy.endswith(f"quorate resource set web/server disposable_paths={disk}/sales.db")
+
+            change = ResourceChange(common={"disposable_paths": [str(disk)]})
+            await run(world, lambda view, context: change_resource(view, "server", change, context))
+            assert local_state_problems(world.view) == []
+            await task.run_round()
+            await world.caught_up()
+            assert world.view.local_state == {}
