@@ -8,6 +8,7 @@ from typing import Final
 
 import click
 
+from quorate.cli.exit_statuses import ExitStatus
 from quorate.cli.kept_data import data_kept_warnings
 from quorate.cli.lease_prompt import prompt_for_lease
 from quorate.cli.prompts import prompt
@@ -188,7 +189,7 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
         if problem.code in {"watchdog_missing", "fence_device_missing"}:
             print_problem(problem)
     if local := [one for one in problems if one.code == "group_has_local_state"]:  # only its start could show that
-        raise Refused(local)
+        session.fail(local, ExitStatus.FAILED)
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
         return echo(f"next: {'; '.join(starts)}")
