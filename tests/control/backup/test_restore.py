@@ -243,6 +243,22 @@ async def test_restored_job_keeps_its_runs_and_repeats_none_that_has_begun_after
     assert decode(values[name_here], JobRuns, name).runs == runs
 
 
+async def test_backup_with_one_checkpoint_in_two_resources_is_restored(world) -> None:
+    for name in ("web", "mail"):
+        await make(world, name)
+    for own, known in list(world.view.resources.items()):
+        point = Checkpoint(id=own, path="/srv/site")
+        await world.put((keys.SPEC_RESOURCE + own, replace(known.record, checkpoints=(point,))))
+    archive = await kept(world)
+    await run(world, lambda v, o: delete_group(v, "mail", o, with_resources=True))
+    await alone(world)
+
+    done = await put_back(world, archive)
+
+    assert "checkpoint_shared" in {problem.code for problem in done.problems}
+    assert [len(known.record.checkpoints) for known in world.view.resources.values()] == [1, 1]
+
+
 async def test_restored_group_is_offline_unless_its_previous_state_is_requested(world: NodeInMemory) -> None:
     await make(world, "web")
     await run(world, lambda v, o: start_group(v, "web", o))

@@ -11,7 +11,8 @@ from quorate.control.execution.change import delete
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
-from quorate.model.problems import Problem, error, quote_name, warning
+from quorate.model.base import replace
+from quorate.model.problems import Problem, Severity, error, quote_name
 from quorate.model.records import Guard, Write, unchanged_guard
 from quorate.model.resources.workload import ResourceSpec
 
@@ -95,10 +96,10 @@ def shared_path_problems(view: ClusterView, spec: ResourceSpec, path: str, *, re
 
     A backup from before this rule must still be restored, so a restore only warns.
     """
-    report = warning if restores else error
-    return tuple(
-        report("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
+    found = tuple(
+        error("checkpoint_shared", where="path", resource=view.resource_name(known.record), path=point.path)
         for known in view.resources.values()
         for point in known.record.checkpoints
         if known.record.id != spec.id and _overlap(point.path, path)
     )
+    return tuple(replace(one, severity=Severity.WARNING) for one in found) if restores else found
