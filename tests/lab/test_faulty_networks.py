@@ -185,11 +185,11 @@ def test_group_with_a_duplicate_address_does_not_take_the_clients_when_it_moves(
         began_s = boot_time_s()
         add = ("add", "twin", "--address", f"{VIRTUAL_IP}/24", "--possible-owner", owners)
         assert "[value_taken" in quorate(cluster.lab, 1, *add).stderr
-        # web keeps its address until it restarts. So the configuration shows no conflict, and only the network does.
+        # web keeps its address until it restarts. So the configuration shows no conflict.
         cluster.scenario.cli(1, "resource", "set", "web/address", "address=10.77.9.177")
         try:
-            added = quorate(cluster.lab, 1, *add)
-            assert "already in use" in added.stdout + added.stderr
+            added = quorate(cluster.lab, 1, *add, "--timeout", "3s")
+            assert f"group web has the virtual IP {VIRTUAL_IP}" in added.stdout + added.stderr
             for _ in range(2):
                 before = cluster.read_json("node1", "group", "show", "twin")["owner"]
                 quorate(cluster.lab, 1, "group", "move", "twin", "--wait", "--timeout", "2s")
