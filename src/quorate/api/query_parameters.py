@@ -54,7 +54,9 @@ QUERY_PARAMETERS: Final = {
     "ignore_locked": QueryParameter("Execute the request even if a resource forbids it with a lock.", _FLAG),
     "force": QueryParameter("Stop the instances of a group although other groups need them.", _FLAG),
     "ignore_agent": QueryParameter(
-        "Accept the resource even if its OCF agent refuses the properties, or if no node has its systemd unit.", _FLAG
+        "Accept the resource even if its OCF agent refuses the properties, if no node has its systemd unit or an "
+        "interface for its virtual IP, or if a node that could start the unit is down.",
+        _FLAG,
     ),
     "all": QueryParameter("Include the properties that have their default values in `settings`.", _FLAG),
     "states": QueryParameter("Write for each group if it should be online or offline.", _FLAG),

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import changed_view, execute
+from quorate.control.execution.executor import WriteCheck, changed_view, commit_command
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import SecretHolder, missing_secret_warnings
 from quorate.control.execution.specs import (
@@ -34,7 +34,12 @@ from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 
 async def revert_change(
-    context: Context, id_or_revision: str, change_context: ChangeContext, *, force: bool
+    context: Context,
+    id_or_revision: str,
+    change_context: ChangeContext,
+    *,
+    force: bool,
+    verify: WriteCheck | None = None,
 ) -> ChangeResult:
     """Revert the change with this id or revision.
 
@@ -46,7 +51,7 @@ async def revert_change(
     def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return build_revert(view, history, past, change_context, force=force)
 
-    return await execute(context, command, change_context)
+    return (await commit_command(context, command, change_context, verify)).result
 
 
 def build_revert(

@@ -152,9 +152,10 @@ PROBLEMS: Final[Messages] = {
         remedy="give another address of the subnet, or correct the prefix length",
     ),
     "address_on_no_node": Message(
-        "nothing was created, because {finding}",
+        "nothing was changed, because {finding}",
         cause="A node can have a virtual IP only if one of its network interfaces is in the same subnet.",
-        remedy="give an address in a subnet of the nodes: quorate network list and ip address show them",
+        remedy="give an address in a subnet of the nodes: quorate network list and ip address show them. If the "
+        "interface comes later, use quorate resource create or set with --ignore-agent",
     ),
     "reload_failed": Message(
         "resource {resource} has not reloaded: {why}",
@@ -410,6 +411,12 @@ PROBLEMS: Final[Messages] = {
         "resource {resource} has the type {type}, which is not installed on this node",
         cause="The node that handles the request cannot check the resource without its type.",
         remedy="install the resource type on every node that can run the resource",
+    ),
+    "unit_node_down": Message(
+        "the systemd unit {unit} cannot be blocked on the nodes that are down: {nodes}",
+        cause="A node that is down cannot block the unit. If the unit is enabled there, it starts at the next boot, "
+        "and the service runs twice.",
+        remedy="first start or evict every node that is down, or make sure that the unit is disabled there",
     ),
     "unit_on_absent_nodes": Message(
         "{nodes:NODES} can start {unit:UNIT} at the next boot without the cluster",
