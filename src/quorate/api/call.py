@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Final, Protocol
 
 from quorate.api.failure_reasons import failure_reasons, pending_reasons
 from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
 from quorate.api.local_state import LocalStateCheck
+from quorate.api.node_prerequisites import PrerequisiteCheck
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
@@ -17,6 +18,7 @@ from quorate.control.execution.executor import (
     CommittedChange,
     DryRunFinished,
     TemporarilyRefused,
+    WriteCheck,
     commit_command,
     new_change_context,
 )
@@ -32,6 +34,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quote_name
+from quorate.model.records import Write
 from quorate.ports.worker import Worker
 from quorate.schema.api_operation import WRITE_QUERY_PARAMETERS, ApiRequest, NoInput
 from quorate.schema.changes import ChangeOutcome, ChangeResponse
@@ -177,6 +180,17 @@ class ApiCall[InputT: Value](LocalValue):
                 await handler(replace(self, query={**self.query, "preview": "true"}))
             raise
 
+    def _write_check(self) -> WriteCheck:
+        checks: list[WriteCheck] = [LocalStateCheck(self.context, self.query_node)]
+        if not self.flag("ignore_agent"):
+            checks.insert(0, PrerequisiteCheck(self.context, self.query_node, override="--ignore-agent"))
+
+        async def verify(writes: Sequence[Write]) -> None:
+            for check in checks:
+                await check(writes)
+
+        return verify
+
     async def run_change(
         self, command: Command, until: ConditionFactory | None = until_committed, *, steady: StartedIds | None = None
     ) -> ChangeResponse:
@@ -189,7 +203,7 @@ class ApiCall[InputT: Value](LocalValue):
         began_s = context.wall_time_s()
         change_context = self.change_context()
         committed, change_id = self.committed, self.query.get("change_id", "")
-        verify = LocalStateCheck(context, self.query_node)
+        verify = self._write_check()
         begun = committed or await commit_command(context, command, change_context, verify)
         if change_id and committed is None and (begun.existed or not begun.result.changed):
             committed = await find_committed_change(context, change_id, self.author)
