@@ -15,6 +15,8 @@ pytestmark = pytest.mark.slow
 
 RELEASES = sorted((Path(__file__).parent / "releases").iterdir())
 EXPLAINED = {
+    "the settings with which PostgreSQL started: .working.* is gone": "test_postgresql_fallback.py",
+    "the settings with which PostgreSQL started: .refused.* is gone": "test_postgresql_fallback.py",
     "*.release had default 2, and has default 3": "the nodes of 1.0.0 always wrote their release, which was 3",
 }
 """Patterns of differences that harm no data, each with the test of its migration, or the reason why it needs none."""

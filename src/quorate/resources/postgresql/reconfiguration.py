@@ -8,10 +8,13 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+
+import msgspec
 
 from quorate.files.paths import locate_file, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
+from quorate.model.stored_names import with_current_names
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import TLS_SETTINGS_NEEDING_RESTART
 from quorate.resources.postgresql.replication.live_config import LiveConfigManager
@@ -36,9 +39,17 @@ _ForStart = tuple[list[str], list[str]]
 
 class _SavedState(Value, frozen=True, kw_only=True):
     started: _ForStart | None = None
-    working: Settings | None = None
-    refused: Settings | None = None
+    working: dict[str, Any] | None = None
+    refused: dict[str, Any] | None = None
+    """Properties, not `Settings`: the release that wrote them may have had fewer, or other names."""
     problem: str = ""
+
+
+def _saved_settings(saved: dict[str, Any] | None, wanted: Settings) -> Settings | None:
+    """Return saved properties as settings. A property that the file lacks has its wanted value."""
+    if saved is None:
+        return None
+    return msgspec.convert({**msgspec.to_builtins(wanted), **with_current_names("postgresql", saved)}, Settings)
 
 
 def _for_start(settings: Settings) -> _ForStart:
@@ -94,7 +105,7 @@ class Reconfigurer:
         If `wanted` has failed validation, or PostgreSQL has failed to start with it, return the last working values.
         """
         if self._working is None:
-            await self._load_state()
+            await self._load_state(wanted)
         if self._working is None or not self.problem or wanted != self._tried:
             self._working, self.problem = wanted, ""
         self.pending, self._tried, self._due_s, self.start_fault = (
@@ -143,18 +154,19 @@ class Reconfigurer:
         is_replaced = await self._directories.binary_identity() != self._program
         self.pending = (*sorted(names), *(UPGRADE_RESTART_REASON,) * is_replaced)
 
-    async def _load_state(self) -> None:
+    async def _load_state(self, wanted: Settings) -> None:
         if (file := self._file()) is not None:
-            with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
+            with contextlib.suppress(OSError, CorruptData, msgspec.ValidationError, DiskNotResponding):
                 state = self._saved = decode(await self._disk.run(file.read_bytes), _SavedState)
-                self._started, self._working, self._tried = state.started, state.working, state.refused
-                self.problem = state.problem
+                self._working, self._tried = (_saved_settings(one, wanted) for one in (state.working, state.refused))
+                self._started, self.problem = state.started, state.problem
 
     async def _save_state(self) -> None:
         """Save the fallback settings to disk if they have changed. Disk errors are ignored."""
         state, file = _SavedState(started=self._started), self._file()
         if self.problem:
-            state = replace(state, working=self._working, refused=self._tried, problem=self.problem)
+            working, refused = msgspec.to_builtins((self._working, self._tried))
+            state = replace(state, working=working, refused=refused, problem=self.problem)
 
         def write() -> None:
             with locate_file(str(file), create_parents=True) as place:
