@@ -30,7 +30,7 @@ _SECTIONS: Final = {
     "|type_defaults",
     "Placement": "preferred_|priority|.*affinity|spread_|separation_|reads_|sticky|demand|locked_|minimum_|capacity"
     "|instances|needs_",
-    "Failover and failback": ".*failback|failover_|required_proof|suspend_",
+    "Failover and failback": ".*failback|failover_|required_proof|suspend_|disposable_paths",
     "Replicas": ".*standbys|acceptable_|disposable_data|asynchronous_|never_primary",
     "Heartbeats": "profile|lease_|without_majority|same_|cross_|route_",
     "Nodes that fail": "quarantine_|expulsion_|add_evict",
