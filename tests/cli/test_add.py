@@ -31,6 +31,7 @@ ANSWERS = {
     "image": "docker.io/library/nginx:1.27",
     "definition": "/etc/web.xml",
     "domain": "www",
+    "disposable_paths": "/var/lib/www",
     "device": "/dev/disk/by-id/one",
     "mount_point": "/srv/data",
     "file_system": "xfs",

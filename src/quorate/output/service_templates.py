@@ -99,6 +99,16 @@ _HEALTH: Final = TemplateField(
     is_optional=True,
     option="--health-check",
 )
+_COMMON: Final = (
+    _HEALTH,
+    TemplateField(
+        "disposable_paths",
+        "Disposable paths",
+        "on the node's own disk, whose data the service may lose when it moves, such as /var/lib/redis; empty: none",
+        is_optional=True,
+    ),
+)
+"""The questions about properties that every type of server has."""
 _INSTANCES: Final = TemplateField(
     "instances",
     "Instances",
@@ -141,9 +151,9 @@ def _resource(
         group=answers.get("name", ""),
         type=kind,
         properties={key: value for key, value in properties.items() if value},
-        common={"health_check": answers["health_check"]}
-        if name == SERVER_RESOURCE_NAME and answers.get("health_check")
-        else {},
+        common={
+            one.name: answers[one.name] for one in _COMMON if name == SERVER_RESOURCE_NAME and answers.get(one.name)
+        },
         depends_on=" and ".join(
             f"[{one.name}]" for one in needs if one.name != REPLICATED_DISK_RESOURCE_NAME or name == "disk"
         ),
@@ -328,7 +338,7 @@ _SERVICES: Final = (
         "unit",
         "systemd unit",
         "The cluster starts a service that is installed on the nodes, such as nginx.",
-        (_NAME, TemplateField("type", "Unit", "its name without .service", option="--unit"), _ADDRESS, _HEALTH),
+        (_NAME, TemplateField("type", "Unit", "its name without .service", option="--unit"), _ADDRESS, *_COMMON),
         _unit,
     ),
     ServiceTemplate(
@@ -340,7 +350,7 @@ _SERVICES: Final = (
             TemplateField("command_line", "Command", "must stay in the foreground", option="--program"),
             TemplateField("user", "User", "of the operating system, as whom the program runs"),
             _ADDRESS,
-            _HEALTH,
+            *_COMMON,
         ),
         lambda answers: _server(answers, "generic_application", _pick(answers, "command_line", "user")),
     ),
@@ -355,7 +365,7 @@ _SERVICES: Final = (
                 "parameters", "Parameters", "such as configfile=/etc/nginx/web.conf port=80", is_optional=True
             ),
             _ADDRESS,
-            _HEALTH,
+            *_COMMON,
         ),
         _agent,
     ),
@@ -367,7 +377,7 @@ _SERVICES: Final = (
             _NAME,
             TemplateField("image", "Image", "such as docker.io/library/nginx:1.27", option="--container"),
             _ADDRESS,
-            _HEALTH,
+            *_COMMON,
         ),
         lambda answers: _server(answers, "container", _pick(answers, "image")),
     ),
@@ -381,7 +391,7 @@ _SERVICES: Final = (
                 "definition", "Definition", "a file on every node, created with virsh dumpxml", option="--vm"
             ),
             TemplateField("domain", "Name in libvirt", "empty: the name of the group", is_optional=True),
-            _HEALTH,
+            *_COMMON,
         ),
         _virtual_machine,
     ),
@@ -394,7 +404,7 @@ _SERVICES: Final = (
             *_DISK,
             TemplateField("type", "systemd unit", "that uses the disk; empty: add it later", "", (), True, "--unit"),
             _ADDRESS,
-            _HEALTH,
+            *_COMMON,
         ),
         lambda answers: _unit(answers) if answers.get("type") else (*_disk(answers), *_address(answers)),
     ),
@@ -455,7 +465,7 @@ _SERVICES: Final = (
             TemplateField("type", "Resource type", "such as static_site", option="--type"),
             TemplateField("parameters", "Properties", "such as directory=/srv/www port=80", is_optional=True),
             _ADDRESS,
-            _HEALTH,
+            *_COMMON,
         ),
         _of_type,
     ),

@@ -62,6 +62,7 @@ IN_STORE = {
     "cluster-certificate": "ClusterCertificate",
     "checkpoint/*": "CheckpointState",
     "replication/*": "ReplicationRecord",
+    "local-state/*": "LocalState",
     "group-data/*": "GroupData",
     "stored-values/*": "GroupData",
     "disk-claims": "DiskClaims",
