@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.client.connection import Connection
 from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.problems import Problem, Refused, warning
 from quorate.model.resources.node_check import PATH_SAFE_CHECK_CODE
 from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
@@ -20,21 +20,15 @@ def with_preflight_warnings(changed: ChangeResponse, found: tuple[Problem, ...])
     return replace(changed, warnings=(*dict.fromkeys(found), *others))
 
 
-async def preflight_warnings(
-    connection: Connection, request: ResourcePreflightRequest, *, needs_address: bool = False
-) -> tuple[Problem, ...]:
+async def preflight_warnings(connection: Connection, request: ResourcePreflightRequest) -> tuple[Problem, ...]:
     """Check whether the nodes could run a resource, and return a warning for each failed prerequisite.
 
-    If the check itself fails, return no warnings: the cluster still validates the actual change. With `needs_address`,
-    raise Refused if no node has a network interface for the resource's IP address.
+    If the check itself fails, return no warnings: the cluster still validates the actual change.
     """
     try:
         answer = await connection.send(api.RUN_PREFLIGHT(body=request))
     except Refused, Unavailable, OutcomeUnknown:
         return ()
-    for one in answer.checks if needs_address and not answer.unreachable else ():
-        if one.code == "interface_exists" and not one.passed_on:
-            raise Refused([error("address_on_no_node", where="--address", finding=one.what)])
     found = [
         warning("path_unsafe_on_nodes", where=f"properties.{one.property}", finding=one.what)
         if one.code == PATH_SAFE_CHECK_CODE

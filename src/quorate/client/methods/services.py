@@ -128,7 +128,7 @@ class Services[M: Mode](Subject[M]):
         resources = plan.with_values(resources, properties or {}, common or {}, secrets or {})
         found = list[Problem]()
         for new in resources:
-            found += await preflight_warnings(self._connection, preflight_request(new), needs_address=True)
+            found += await preflight_warnings(self._connection, preflight_request(new))
         body = BatchRequest(changes=service_creation_requests(answers, resources), title=name)
         try:
             change = await self._change(api.APPLY_BATCH(body=body, ignore_agent=ignore_agent), cast("Options", own))

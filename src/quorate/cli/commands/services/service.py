@@ -138,9 +138,7 @@ def add(
         values, _ = parse_resource_properties(of_disk, (), {}, make_type_property_lookup(session, REPLICATED_DISK_TYPE))
         resources = with_disk_values(resources, values, [node.name for node in session.cluster.nodes.list()])
     found = tuple(
-        one
-        for new in resources
-        for one in run_blocking(preflight_warnings(session.connection, preflight_request(new), needs_address=True))
+        one for new in resources for one in run_blocking(preflight_warnings(session.connection, preflight_request(new)))
     )
     request = BatchRequest(changes=service_creation_requests(answers, resources), title=name)
     try:
