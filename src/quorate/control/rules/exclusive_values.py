@@ -1,7 +1,7 @@
 """Prevent two online groups from having the same value of an exclusive property, such as a virtual IP.
 
 A second group would fail, but keep trying. It could then take the value while the first group fails over. For virtual
-IPs, `core.placement.addresses` rules that out; this refusal only spares the user a group that waits.
+IPs, `core.failover.addresses` rules that out; this refusal only spares the user a group that waits.
 """
 
 from __future__ import annotations

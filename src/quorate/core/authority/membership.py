@@ -99,7 +99,7 @@ class Membership:
         self.may_form = True
         """False if this node may only join an active cluster and must not form one (PreventQuorum)."""
         self.awaits_site = False
-        """True while quorum may have been forced at a silent site (`core.quorum.returning_site`)."""
+        """True while quorum may have been forced at a silent site (`core.membership.returning_site`)."""
         self.links_up = True
         """False while network links are still coming up after a start. The node forms no cluster until then."""
         self._given_up = ""

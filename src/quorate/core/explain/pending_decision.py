@@ -7,10 +7,10 @@ disagree.
 from __future__ import annotations
 
 from quorate.core.explain.placement_cause import explain_placement_cause
+from quorate.core.failover.addresses import AddressHolders
 from quorate.core.failover.decide import decide_group
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.placement.addresses import AddressHolders
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -55,10 +55,11 @@ def describe_start_delay(view: ClusterView, group: GroupSpec, wall_s: float) -> 
     known = view.assignments.get(group.id)
     if known is None or known.record.phase != "run" or not should_group_be_online(view.intent(group.id)):
         return ""
+    if (held := AddressHolders(view).obstacle(group.id)) is not None:
+        return format_reason(view, held)
     status = view.group_status(known.record)
     if status is not None and any(f.state != "offline" for f in status.resources.values()):
-        held = AddressHolders(view).obstacle(group.id)  # nothing else delays a start that has begun
-        return format_reason(view, held) if held is not None else ""
+        return ""  # nothing else delays a start that has begun
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:
         return ""

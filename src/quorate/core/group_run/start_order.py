@@ -1,9 +1,8 @@
 """Decide whether a group must wait before it starts.
 
-A group always waits until no other group holds its virtual IPs, and all nodes ensure that only the cluster can start
-its systemd units (decision 0162). It then waits for its start delay, its dependencies, higher-priority groups, and the
-limit on concurrent starts. A user can override these four waits. The built-in group with the cluster's own virtual IP
-skips them (decision 0174).
+A group always waits until all nodes ensure that only the cluster can start its systemd units (decision 0162). It then
+waits for its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can
+override these four waits. The built-in group with the cluster's own virtual IP skips them (decision 0174).
 
 Only starts are affected: a running group keeps running if a group that it depends on fails.
 """
@@ -15,7 +14,6 @@ from functools import cached_property
 
 from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
 from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
-from quorate.core.placement.addresses import AddressHolders
 from quorate.core.view.clones import clone_dependency_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
@@ -48,7 +46,6 @@ class StartOrder:
         self.wall_s = wall_s
         self._as_past = DecisionTime(wall_s, future_times=future_times).clamp_to_past
         self._cluster = view.cluster_spec
-        self.addresses = AddressHolders(view)
 
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
         """Return why the group must wait before it starts; None if it may start.
@@ -62,8 +59,6 @@ class StartOrder:
         members = self.view.resources_of.get(group.id, {}).values()
         if (unmanaged := unmanaged_server_obstacle(self.view, now.owner, members)) is not None:
             return StartWait(unmanaged)
-        if (held := self.addresses.obstacle(group.id)) is not None:
-            return StartWait(held)
         units = systemd_unit_names(members)
         if units and (uncontrolled := uncontrolled_unit_reason(self.view, now, units)) is not None:
             return StartWait(uncontrolled)

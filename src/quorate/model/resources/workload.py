@@ -521,7 +521,7 @@ class GroupStatus(Value, frozen=True, kw_only=True):
     """The value of `clear_failures` in the intent that the owner has applied. Failure counts in a report with an older
     value are not used."""
     addresses: dict[str, tuple[str, ...]] = {}
-    """The virtual IPs that the group holds, by resource (`core.placement.addresses`)."""
+    """The virtual IPs that the group holds, by resource (`core.failover.addresses`)."""
 
 
 def display_state(state: ResourceState) -> DisplayResourceState:

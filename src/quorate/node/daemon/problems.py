@@ -13,10 +13,10 @@ from quorate.control.queries.stale_data import (
 )
 from quorate.core.explain.remedies import version_mismatch_remedy
 from quorate.core.failover.maintenance import is_keep_running_maintenance
+from quorate.core.membership.returning_site import silent_site_problems
 from quorate.core.membership.versions import functional_level, incompatibility_reason
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
-from quorate.core.quorum.returning_site import silent_site_problems
 from quorate.model.base import LocalValue
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.problems import Problem, error

@@ -12,6 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, ResponseOutcome
 from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
+from quorate.core.failover.addresses import AddressHolders, claim_guards
 from quorate.core.failover.hanging_disk import HUNG_DISK_RESET_DELAY_S, may_reset_node
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupController
@@ -22,7 +23,6 @@ from quorate.core.group_run.resource_maintenance import next_resource_maintenanc
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.group_run.unmanaged import unmanaged_server_obstacle
 from quorate.core.group_run.withdrawal import ingress_resources, plan_traffic_withdrawal
-from quorate.core.placement.addresses import AddressHolders, claim_guards
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
@@ -99,6 +99,7 @@ class LocalGroupManager:
         self._status_revision = 0
         """The revision that the cache must reach before it shows which status records are still unwritten."""
         self._status_pause_until = 0.0
+        self._addresses: tuple[StartOrder, AddressHolders] | None = None
         self._online: set[str] = set()
         self._prepared: dict[str, tuple[int, int]] = {}
 
@@ -155,7 +156,9 @@ class LocalGroupManager:
             r: self.replicas.promotion(spec, incarnation) for r, spec in members.items() if spec.is_replicated
         }
         maintained_resources = resources_in_maintenance(self._view, group, order.wall_s)
-        may_start = lease_valid and up and self._may_start(run, assignment, order, now)
+        addresses = self._addresses_for(order)
+        may_start = lease_valid and up and not (run.is_stopped() and addresses.obstacle(group))
+        may_start = may_start and self._may_start(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
         may_start = may_start and uncontrolled_unit_reason(self._view, assignment, systemd_unit_names(stopped)) is None
@@ -163,7 +166,7 @@ class LocalGroupManager:
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )
         may_start = may_start and unmanaged_server_obstacle(self._view, self.node, idle) is None
-        if unclaimed := order.addresses.unclaimed(group, self._active(group)):
+        if unclaimed := addresses.unclaimed(group, self._active(group)):
             self.delayed_groups.add(group)
         commands, status, due = run.step(
             now,
@@ -197,7 +200,7 @@ class LocalGroupManager:
         else:
             self.stuck_groups.pop(group, None)
         intent = self._view.intents.get(group)
-        claim = order.addresses.next_claim(group, self._active(group))
+        claim = addresses.next_claim(group, self._active(group))
         status = replace(status, intent=intent.revision if intent is not None else 0, addresses=claim)
         written = self._view.facts.get((self.node, group))
         self._pending_status.pop(group, None)
@@ -207,12 +210,18 @@ class LocalGroupManager:
             only_intent_differs = (
                 intent is not None and intent.record.move is not None and _same_but_intent(written, status)
             )
-            transient = (run.has_pending_changes() or only_intent_differs) and not _is_awaited(order.addresses, status)
+            transient = (run.has_pending_changes() or only_intent_differs) and not _is_awaited(addresses, status)
             self._report(group, status, now, transient=transient)
         else:
             self._transient_until.pop(group, None)
         needed = [ConnectToHost(host) for host in sorted(set(missing.values()))]
         return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
+
+    def _addresses_for(self, order: StartOrder) -> AddressHolders:
+        """Return the holders of addresses. Like `order`, they are computed once for all groups of a step."""
+        if self._addresses is None or self._addresses[0] is not order:
+            self._addresses = order, AddressHolders(self._view)
+        return self._addresses[1]
 
     def _active(self, group: str) -> set[str]:
         """Return the group's resources that run on this node, or were told to start."""

@@ -32,10 +32,10 @@ from quorate.core.membership.admission_rules import nodes_barred_from_joining
 from quorate.core.membership.expulsion_limit import remaining_expulsions
 from quorate.core.membership.keep_running import should_keep_running
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
+from quorate.core.membership.returning_site import awaited_nodes
 from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState, distant_peers
-from quorate.core.quorum.returning_site import awaited_nodes
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.timings.suspend_limits import SuspendLimitTracker, with_node_liveness
 from quorate.core.view.cluster_view import ClusterView

@@ -211,3 +211,13 @@ def test_instances_of_one_group_share_their_address() -> None:
     net.want("c")
     net.want("b")
     assert sorted(net.configured) == [(node, f"c-r@{node}") for node in (1, 2, 3)]
+
+
+def test_nothing_of_a_waiting_group_starts() -> None:
+    net = Subnet()
+    net.address("a", X)
+    net.address("b", X)
+    net.resource("server", "b")
+    net.want("a")
+    net.want("b")
+    assert {one.state for one in net.cluster.view.facts[2, "b"].record.resources.values()} == {"offline"}
