@@ -18,8 +18,8 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.resource_types import retry_with_types_loaded
 from quorate.control.execution.specs import cached_spec_dict, flatten_spec, spec_name, spec_to_dict
 from quorate.core.authority.timings import DEFAULT_TIMINGS
+from quorate.core.membership.returning_site import silent_site_problems
 from quorate.core.network.discovery import timings_of
-from quorate.core.quorum.returning_site import silent_site_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, decode, replace
