@@ -54,6 +54,7 @@ class Outage:
     end_ms: float | None
     length_ms: float
     unprobed_ms: float
+    """The sum of the prober's own pauses: gaps between two requests of more than half the threshold."""
     failed: int
     """The number of failed probes that were sent during the outage."""
     node_before: str
@@ -108,14 +109,14 @@ def find_outages(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD
             found[-1] = (found[-1][0], recovery)
         else:
             found.append((last, recovery))
-    return [_outage(ordered, last, recovery) for last, recovery in found]
+    return [_outage(ordered, last, recovery, threshold_ms) for last, recovery in found]
 
 
 def _end_ms(ordered: Sequence[Probe], recovery: Probe | None) -> float:
     return recovery.completed_ms if recovery is not None else max(probe.completed_ms for probe in ordered)
 
 
-def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Outage:
+def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None, threshold_ms: float) -> Outage:
     end_ms = _end_ms(ordered, recovery)
     inside = [probe for probe in ordered if last.sent_ms <= probe.sent_ms <= end_ms]
     gaps = [later.sent_ms - earlier.sent_ms for earlier, later in pairwise(inside)]
@@ -123,7 +124,7 @@ def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Ou
         begin_ms=last.sent_ms,
         end_ms=None if recovery is None else end_ms,
         length_ms=end_ms - last.sent_ms,
-        unprobed_ms=max(gaps, default=0.0),
+        unprobed_ms=sum(gap for gap in gaps if gap > threshold_ms / 2),
         failed=sum(not probe.ok for probe in inside),
         node_before=last.node,
         node_after="" if recovery is None else recovery.node,

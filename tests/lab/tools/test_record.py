@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import pairwise
+from itertools import accumulate, pairwise
 from pathlib import Path
 
 from hypothesis import given
@@ -35,7 +35,7 @@ def test_healthy_service_has_no_outage() -> None:
 
 def test_outage_lasts_from_the_last_good_probe_sent_to_the_next_good_response() -> None:
     record = steady(0, 100) + failing(100, 900) + steady(900, 1000, "node2", latency=2.0)
-    assert find_outages(record) == [Outage(90, 902, 812, 10, 80, "node1", "node2")]
+    assert find_outages(record) == [Outage(90, 902, 812, 0, 80, "node1", "node2")]
     assert longest_outage_ms(record) == 812
 
 
@@ -81,6 +81,21 @@ def test_outage_shows_how_long_the_prober_itself_did_not_run() -> None:
     (found,) = find_outages(steady(0, 100) + steady(400, 500))
     assert (found.length_ms, found.unprobed_ms, found.failed) == (311, 310, 0)
     assert not found.is_certain
+
+
+def test_several_pauses_of_the_prober_in_a_row_are_no_certain_outage() -> None:
+    for pauses in ([60, 60], [49.5] * 3, [300, 60, 120]):
+        *between, last = accumulate(pauses, initial=100)
+        record = [*steady(0, 100), *(Probe(sent, "ok", 1, "node1") for sent in (*between, last, last + 10))]
+        (found,) = find_outages(record)
+        assert found.unprobed_ms == sum(pauses)
+        assert not found.is_certain
+
+
+def test_pause_of_the_prober_does_not_hide_the_slow_responses_after_it() -> None:
+    waiting = [Probe(sent, "ok", 400 - sent, "node1") for sent in range(200, 400, 10)]
+    (found,) = find_outages(steady(0, 100) + waiting + steady(400, 500))
+    assert found.is_certain
 
 
 def test_hand_over_is_not_split_brain() -> None:
