@@ -99,7 +99,7 @@ def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
         time.sleep(LEAD_S)
         began_s = lab.power_off(2)
         scenario.wait_until("another node answers", lambda: scenario.serving_node() not in {"", "node2"}, TIMEOUT_S)
-        outage_ms = scenario.measure_outage(began_s).outage_ms
+        outage_ms = scenario.measure_outage_ms(began_s)
     print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
     lab.power_on(2, program=CLI_ARGV)
     return outage_ms

@@ -67,14 +67,13 @@ def tutorial(place: str) -> str:
 
 
 def test_demo_shows_a_failover_with_the_fewest_privileges() -> None:
-    """Other tests use the CPUs, too. So only the soak judges the lengths of the interruptions."""
-    _, screen = run("container" if can_use_namespaces() else "here", "./demo")
+    status, screen = run("container" if can_use_namespaces() else "here", "./demo")
     assert "Left out: the virtual IP and the network outage." in screen
     assert (WEAK_ISOLATION_WARNING in screen) == (can_use_namespaces() or not can_use_pid_namespaces())
     assert re.search(r"web runs on node[13], because node2 failed", screen)
-    assert re.search(r"service interrupted for \d+ ms \(node2 → node[13]\)", screen)
+    assert re.search(r"interrupted for \d+ ms \(node2 → node[13]\)", screen)
     assert "PASS  two nodes never responded at the same time" in screen
-    assert not re.findall(r"FAIL  (?!interruption of).*", screen)
+    assert status == 0
 
 
 @pytest.mark.soak

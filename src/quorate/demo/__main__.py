@@ -21,11 +21,11 @@ from quorate.cli.terminal import echo, replace_unencodable_characters
 from quorate.demo.run import LAB_NAME, OUTAGE_TOLERANCE_MS, Demo, WebServerDemo
 from quorate.demo.services import ServicesDemo
 from quorate.demo.two_nodes import TwoNodeDemo
-from quorate.lab.cluster import destroy_lab
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.loopback import WEAK_ISOLATION_WARNING
 from quorate.lab.plan import LabError, default_directory
-from quorate.lab.privileges import namespaces_unavailable_reason
-from quorate.lab.scenario import GROUP_NAME, group_processes, prepend_venv_to_path
+from quorate.lab.privileges import can_use_namespaces, namespaces_unavailable_reason
+from quorate.lab.scenario import GROUP_NAME, prepend_venv_to_path
 from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
 
@@ -42,52 +42,52 @@ class ThreeNodeDemo(WebServerDemo):
         """Fail nodes and programs one after another, and measure the effect of each failure."""
         scenario, lab = self.scenario, self.scenario.lab
         first = scenario.owner().name
-        self.step(
-            f"{first}, the owner of the group, loses power", lambda: lab.power_off(first), max_outage_ms=self.bound_ms
-        )
+        self.step(f"{first}, the owner of the group, loses power", lambda: lab.power_off(first), bound_ms=self.bound_ms)
         self.step(
             f"{first} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(first),
-            max_outage_ms=2 * OUTAGE_TOLERANCE_MS,  # the node is still starting, and uses the CPUs
+            bound_ms=2 * OUTAGE_TOLERANCE_MS,  # the node is still starting, and uses the CPUs
         )
         self.step(
             "the group is moved to node3",
             lambda: self.cli("group", "move", GROUP_NAME, "--to", "node3"),
-            max_outage_ms=OUTAGE_TOLERANCE_MS,
+            bound_ms=OUTAGE_TOLERANCE_MS,
         )
-        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), max_outage_ms=OUTAGE_TOLERANCE_MS)
+        self.step("node3 is drained", lambda: self.cli("node", "drain", "node3"), bound_ms=OUTAGE_TOLERANCE_MS)
         self.cli("node", "resume", "node3")
         owner = scenario.owner()
-        self.step(f"the web server on {owner.name} crashes", self._crash, max_outage_ms=OUTAGE_TOLERANCE_MS)
-        self.step(
-            f"the daemon of {owner.name} is killed",
-            lambda: lab.kill(owner.name, ["daemon"]),
-            max_outage_ms=0.0,
-            changes=False,
-        )
+        self.step(f"the web server on {owner.name} crashes", self._crash, bound_ms=OUTAGE_TOLERANCE_MS)
+        self.step(f"the daemon of {owner.name} is killed", lambda: self._kill_daemon(owner.name), bound_ms=None)
         if lab.plan.namespaces:
-            server = scenario.server_pid(owner)
             self.step(
                 f"the switch is off for {NETWORK_OUTAGE_S:g} s",
                 self._restart_switch,
-                max_outage_ms=1000 * NETWORK_OUTAGE_S + 2 * OUTAGE_TOLERANCE_MS,
-                changes=False,
+                bound_ms=1000 * NETWORK_OUTAGE_S + 2 * OUTAGE_TOLERANCE_MS,
+                restarts=False,
             )
-            self.check("the web server has kept its process", passed=server in group_processes(lab, owner))
         self.step(
             f"sentinel, daemon and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "daemon", "host"]),
-            max_outage_ms=self.bound_ms,
+            bound_ms=self.bound_ms,
         )
-        self.check(f"no process of the group is left on {owner.name}", passed=not group_processes(lab, owner))
+
+    def _kill_daemon(self, name: str) -> float:
+        def responds() -> bool:
+            with contextlib.suppress(LabError):
+                return bool(self.scenario.cli(name, "group", "list"))
+            return False
+
+        began_s = self.scenario.lab.kill(name, ["daemon"])
+        self.wait_until(f"a new daemon responds on {name}", responds)
+        return began_s
 
     def _restart_switch(self) -> float:
         scenario = self.scenario
         began_s = scenario.lab.partition_all()
         time.sleep(NETWORK_OUTAGE_S)
         scenario.lab.heal()
-        scenario.wait_until("the web server responds again", lambda: bool(scenario.serving_node()))
-        scenario.wait_until("the database responds again", lambda: not scenario.cli_json("status")["problems"])
+        self.wait_until("the web server responds again", lambda: bool(scenario.serving_node()))
+        self.wait_until("the cluster database responds again", lambda: not scenario.cli_json("status")["problems"])
         return began_s
 
     def _crash(self) -> float:
@@ -104,20 +104,12 @@ def _interrupted(number: int, _: object) -> NoReturn:
 
 def main() -> int:
     """Run the demo. Return its exit status."""
-    parser = argparse.ArgumentParser(
-        prog="./demo", allow_abbrev=False, description="Let real nodes on this machine fail, and show what happens."
-    )
+    parser = argparse.ArgumentParser(prog="./demo", allow_abbrev=False, add_help=False)  # the script has the help
     kind = parser.add_mutually_exclusive_group()
-    kind.add_argument("--two-nodes", action="store_true", help="use two nodes and a quorum storage")
-    kind.add_argument(
-        "--services",
-        action="store_true",
-        help="run nginx, PostgreSQL, an NFS share and a type of your own under systemd",
-    )
-    parser.add_argument("--keep", action="store_true", help="do not stop the cluster at the end")
-    parser.add_argument(
-        "--profile", choices=("fast", "default"), default="default", help="timings of heartbeats and leases"
-    )
+    kind.add_argument("--two-nodes", action="store_true")
+    kind.add_argument("--services", action="store_true")
+    parser.add_argument("--keep", action="store_true")
+    parser.add_argument("--profile", choices=("fast", "default"), default="default")
     options = parser.parse_args()
     replace_unencodable_characters()
     prepend_venv_to_path()
@@ -134,23 +126,22 @@ def main() -> int:
     return _run(chosen, options.profile, keep=options.keep)
 
 
-def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
+def _run(kind: type[Demo], profile: str, *, keep: bool) -> int:
     directory: Path = default_directory(LAB_NAME)
     if destroy_lab(directory):
         echo(f"The lab {LAB_NAME} of an earlier run was removed.")
-    demo: Demo | None = None
     try:
-        demo = chosen(profile)
-        if demo.scenario.lab.has_weak_isolation:
+        lab = Lab.create(
+            LAB_NAME, kind.nodes, profile, namespaces=can_use_namespaces(), quorum=kind.quorum, systemd=kind.systemd
+        )
+        demo = kind(lab)
+        if lab.has_weak_isolation:
             demo.say(WEAK_ISOLATION_WARNING)
-        demo.run()
-        if keep:
-            demo.restart_all_nodes()
-            demo.scenario.reset_failures()
+        status = demo.run(keep=keep)
     except LabError as failure:
         print_problem(failure.problem)
-        if demo is not None:
-            demo.failures.append(failure.problem.what)
+        echo("FAILED: the lab could not be created")
+        status = 1
     except BaseException:
         destroy_lab(directory)
         with contextlib.suppress(OSError):  # the terminal may be gone
@@ -158,16 +149,12 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
         raise
     if not keep:
         destroy_lab(directory)
-    if demo is None or demo.failures:
-        echo(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
-        return 1
-    echo("All checks passed.")
-    if keep:
+    elif status == 0:
         echo("The cluster is still running. Try:")
         sudo = "sudo " if os.geteuid() == 0 and "SUDO_USER" in os.environ else ""
         for words in ("exec 1 -- quorate status", "exec 1 -- quorate explain group web", "power off 2", "down"):
             echo(f"  {sudo}.venv/bin/quorate lab {words}")
-    return 0
+    return status
 
 
 if __name__ == "__main__":

@@ -1,32 +1,43 @@
 """Run a demo: start a real cluster, inject failures step by step, print a timeline and check each step.
 
-`demo.__main__` and `demo.two_nodes` define the steps. A separate client process measures the downtime.
+`demo.__main__`, `demo.two_nodes` and `demo.services` define the steps. The checks say what happened, never how fast:
+times depend on the load of this machine, so they are only printed beside their bounds.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import ExitStack
+from functools import partial
 from typing import override
 
+from quorate.cli.session import print_problem
 from quorate.cli.terminal import echo
+from quorate.demo.client import REQUEST_TIMEOUT_MS, TIMEOUT_OPTION, Client
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
 from quorate.lab.cluster import Lab
-from quorate.lab.privileges import can_use_namespaces
+from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import run_prober
-from quorate.lab.scenario import GROUP_NAME, Scenario
+from quorate.lab.scenario import GROUP_NAME, Scenario, group_processes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import python_module_argv
 
 OUTAGE_TOLERANCE_MS = 1000.0
-"""How far an outage may exceed the maximum failover time, in ms, because one host runs all nodes."""
+"""What a bound allows for commits and for the start of a small service, in ms, because one host runs all nodes."""
+
+WATCH_S = 1.5 + REQUEST_TIMEOUT_MS / 1000
+"""How long a group that must keep running is watched after a step: a lease, and the timeout of the last request."""
+
+HANG_TIMEOUT_S = 120.0
+"""What has not happened after this time never will."""
 
 LAB_NAME = "demo"
 
 
 class Demo:
-    """Base class of demos: holds the test cluster and the failed checks. A subclass defines the steps."""
+    """Base class of demos: runs the steps that a subclass defines, and judges them."""
 
     nodes = 3
     quorum = ""
@@ -34,18 +45,83 @@ class Demo:
     skipped_on_loopback = ""
     """The parts of the demo that a loopback lab cannot show."""
 
-    def __init__(self, profile: str) -> None:
+    def __init__(self, lab: Lab) -> None:
         self.began = time.monotonic()
         self.failures: list[str] = []
-        lab = Lab.create(
-            LAB_NAME, self.nodes, profile, namespaces=can_use_namespaces(), quorum=self.quorum, systemd=self.systemd
-        )
+        self.clients: list[Client] = []
         self.scenario = Scenario(lab, self.say)
         self.bound_ms = 0.0
 
-    def run(self) -> None:
-        """Start the cluster, run all steps of the demo, and check them."""
+    def run(self, *, keep: bool = False) -> int:
+        """Start the cluster, run all steps, and return the exit status. With `keep`, leave all nodes running."""
+        try:
+            with ExitStack() as stack:
+                self.clients = self.start(stack)
+                self.steps()
+            echo("")
+            self.check_at_the_end()
+            if keep:
+                self.restart_all_nodes()
+                self.scenario.reset_failures()
+        except LabError as failure:
+            print_problem(failure.problem)
+            self.failures.append(failure.problem.what)
+        echo(f"FAILED: {'; '.join(self.failures)}" if self.failures else "All checks passed.")
+        return 1 if self.failures else 0
+
+    def start(self, stack: ExitStack) -> list[Client]:
+        """Start the cluster, its services and their clients. The clients run until `stack` is closed."""
         raise NotImplementedError
+
+    def steps(self) -> None:
+        """Run all steps of the demo."""
+        raise NotImplementedError
+
+    def watch(self, began_s: float, bounds_ms: Mapping[str, float], *, restarts: bool = True) -> None:
+        """Wait for the effects of the step that began at `began_s`, and check them.
+
+        The step may interrupt only the groups in `bounds_ms`. With `restarts`, it starts these anew, and no others.
+        Raise LabError if a service does not return.
+        """
+        restarting = set(bounds_ms) if restarts else set()
+        self.wait_until("all groups are online again", lambda: restarting <= self._logged(began_s, "group online"))
+        since_s = boot_time_s() + (0.0 if len(restarting) == len(self.clients) else WATCH_S)
+        for client in self.clients:
+            self.wait_until(f"{client.what} responds again", partial(client.is_served_since, since_s))
+        changed = self._logged(began_s, "assignment", "group changing")
+        for client in self.clients:
+            self.note(client.describe_interruption(began_s, bounds_ms.get(client.group, 0.0)))
+            if client.group in bounds_ms:
+                self.check(f"{client.group} responds again", passed=True)  # or the wait has raised
+            else:
+                failed = client.failures_since(began_s)
+                counts = "".join(f"; {count} with {result}" for result, count in failed.items())
+                self.check(f"no request to {client.group} failed{counts}", passed=not failed)
+            if client.group not in restarting:
+                self.check(f"{client.group} was not stopped or started", passed=client.group not in changed)
+
+    def check_at_the_end(self) -> None:
+        """Check the whole records of the clients."""
+        for client in self.clients:
+            if client.can_see_two_owners:
+                probes = client.probes()
+                self.check(
+                    f"two nodes never responded at the same time ({len(probes)} requests to {client.group})",
+                    passed=not outages.find_split_brain(probes),
+                )
+
+    def _logged(self, since_s: float, *events: str) -> set[str]:
+        """Return the groups for which a node has logged one of these events."""
+        entries = failover_phases.read_logs(self.scenario.lab.directory, since_s)
+        return {str(entry.fields.get("group_name")) for entry in entries if entry.event in events}
+
+    def wait_until(self, what: str, predicate: Callable[[], bool]) -> None:
+        """Wait for a condition, however slow this machine is. Raise LabError if it does not come true."""
+        self.scenario.wait_until(what, predicate, HANG_TIMEOUT_S)
+
+    def note(self, text: str) -> None:
+        """Print a line below the title of a step."""
+        echo(f"            {text}")
 
     def say(self, text: str) -> None:
         """Print a timeline line, with the time since the start."""
@@ -55,7 +131,7 @@ class Demo:
         """Print whether a check passed, and record it if it failed."""
         if not passed:
             self.failures.append(what)
-        echo(f"            {'PASS' if passed else 'FAIL'}  {what}")
+        self.note(f"{'PASS' if passed else 'FAIL'}  {what}")
 
     def read_takeover_bound(self) -> None:
         """Compute and print the maximum downtime after a node failure."""
@@ -81,9 +157,11 @@ class Demo:
         for machine in lab.plan.node_machines:
             if not processes_by_role(lab.backend.processes(machine)):
                 lab.bootstrap(lambda _: None, python_module_argv("quorate")).run(machine)
-        self.scenario.wait_until(
-            "all voters are up again", lambda: self.scenario.has_voters_up(self.scenario.voters), 60.0
-        )
+        self.wait_until_all_vote()
+
+    def wait_until_all_vote(self) -> None:
+        """Wait until all nodes, and the quorum storage if there is one, are up and vote."""
+        self.wait_until("all voters are up again", lambda: self.scenario.has_voters_up(self.scenario.voters))
 
 
 class WebServerDemo(Demo):
@@ -92,33 +170,41 @@ class WebServerDemo(Demo):
     preferred = "node2"
     """The preferred owner of the demo's group."""
 
+    @override
+    def start(self, stack: ExitStack) -> list[Client]:
+        scenario = self.scenario
+        scenario.bring_up()
+        self.read_takeover_bound()
+        target = scenario.create_group(self.preferred)
+        self.say(f"group {GROUP_NAME} is online: a web server at {target}")
+        stack.enter_context(run_prober(scenario.lab, target, scenario.record_path, TIMEOUT_OPTION))
+        return [Client(GROUP_NAME, "the web server", scenario.record_path)]
+
     def step(
-        self, title: str, action: Callable[[], float | None], *, max_outage_ms: float, changes: bool = True
+        self, title: str, action: Callable[[], float | None], *, bound_ms: float | None, restarts: bool = True
     ) -> None:
-        """Run one step of the demo. Print the duration of each phase, and the downtime."""
+        """Run one step, and check it. Without `bound_ms`, the step must neither interrupt nor restart the server."""
         echo("")
         self.say(title)
+        before = self.servers()
         began_s = boot_time_s()
         began_s = action() or began_s
-        if changes:
-            self.scenario.wait_online(began_s)
-        result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
-        entries = failover_phases.read_logs(self.scenario.lab.directory, began_s)
-        if changes and result.phases is not None:
-            echo(f"            time: {result.phases.describe()}")
-        elif changes:
-            echo(f"            time: {failover_phases.describe_restart(entries, began_s)}")
-        else:
-            is_changed = any(entry.event in {"assignment", "group changing"} for entry in entries)
-            self.check("no resource was stopped or started", passed=not is_changed)
+        self.watch(began_s, {} if bound_ms is None else {GROUP_NAME: bound_ms}, restarts=restarts)
+        after = self.servers()
+        if bound_ms is None or not restarts:  # a daemon that is dead logs no restart
+            self.check("the web server has kept its process", passed=after == before)
+        else:  # the client reaches only one of two nodes that have the virtual IP
+            self.check("no process of the group is left on another node", passed=len(after) <= 1)
+            entries = failover_phases.read_logs(self.scenario.lab.directory, began_s)
+            phases = failover_phases.measure_phases(entries, GROUP_NAME, began_s)
+            self.note(f"time: {phases.describe() if phases else failover_phases.describe_restart(entries, began_s)}")
         for sentence in self._explanation():
-            echo(f"            {sentence}")
-        echo(
-            f"            service interrupted for {result.outage_ms:.0f} ms"
-            f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
-        )
-        self.check(f"interruption of at most {max_outage_ms:.0f} ms", passed=result.outage_ms <= max_outage_ms)
-        self.check("the service responds again", passed=bool(result.node_after))
+            self.note(sentence)
+
+    def servers(self) -> dict[str, set[int]]:
+        """Return the PIDs of the web server on each machine that runs one."""
+        lab = self.scenario.lab
+        return {m.name: set(pids) for m in lab.plan.node_machines if (pids := group_processes(lab, m))}
 
     def _explanation(self) -> list[str]:
         explanation = self.scenario.cli(self.running_node(), "explain", "group", GROUP_NAME).strip().splitlines()
@@ -128,33 +214,9 @@ class WebServerDemo(Demo):
         )
         return [line for line in explanation[:until] if line.strip()]
 
-    # ---------------------------------------------------------------- run
-
-    @override
-    def run(self) -> None:
-        """Start the cluster, run all steps, and check that two nodes never responded at the same time."""
-        scenario = self.scenario
-        scenario.bring_up()
-        self.read_takeover_bound()
-        target = scenario.create_group(self.preferred)
-        self.say(f"group {GROUP_NAME} is online: a web server at {target}")
-        with run_prober(scenario.lab, target, scenario.record_path):
-            self.steps()
-        probes = outages.read_probes(scenario.record_path)
-        both = outages.find_split_brain(probes)
-        echo("")
-        self.say(f"{len(probes)} probes in total")
-        self.check("two nodes never responded at the same time", passed=not both)
-
-    def steps(self) -> None:
-        """Run all steps of the demo. Each subclass defines its own steps."""
-        raise NotImplementedError
-
     def power_on_and_wait(self, name: str) -> float:
         """Power on a node, and wait until it runs the group. Return the time just after the power-on."""
         self.scenario.lab.power_on(name, program=python_module_argv("quorate"))
         before = boot_time_s()
-        self.scenario.wait_until(
-            f"the group responds from {name} again", lambda: self.scenario.serving_node() == name, 30.0
-        )
+        self.wait_until(f"the group responds from {name} again", lambda: self.scenario.serving_node() == name)
         return before

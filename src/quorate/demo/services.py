@@ -24,7 +24,8 @@ from pathlib import Path
 from typing import Final, override
 
 from quorate.cli.terminal import echo
-from quorate.demo.run import OUTAGE_TOLERANCE_MS, Demo
+from quorate.demo.client import TIMEOUT_OPTION, Client
+from quorate.demo.run import HANG_TIMEOUT_S, OUTAGE_TOLERANCE_MS, Demo
 from quorate.lab import backends, outages
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
 from quorate.lab.power_switch import FENCE_AGENT_NAME, FENCE_AGENT_SOURCE, run_power_switch
@@ -37,8 +38,6 @@ from quorate.runtime.shell_scripts import read_script
 REPOSITORY_ROOT: Final = Path(__file__).resolve().parents[3]
 TUTORIAL_PATH: Final = "docs/howto/write-a-resource-type.md"
 POSTGRESQL_DATA_DIRECTORY: Final = f"{SHARED_MOUNT_POINT}/database"
-MACHINE_OPERATION_TIMEOUT_S: Final = 120.0
-SERVICE_RECOVERY_TIMEOUT_S: Final = 60.0
 
 PREPARE_MACHINE_SCRIPT: Final = read_script(
     __file__, "prepare-machine", SHARED_POINT=SHARED_MOUNT_POINT, AGENT=FENCE_AGENT_NAME
@@ -67,7 +66,6 @@ class DemoService:
     probe: tuple[str, ...] = ("--every-ms", "20")
     prober: str = "quorate.lab.probes.prober"
     threshold_ms: float = outages.OUTAGE_THRESHOLD_MS
-    """Gaps between two responses up to this length do not count as an outage."""
 
     @property
     def address(self) -> str:
@@ -76,7 +74,7 @@ class DemoService:
 
 
 NGINX_SERVICE: Final = DemoService("web", "nginx, a systemd unit", 101, 80, 1000.0)
-SQL_PROBER_OPTIONS: Final = ("--every-ms", "100", "--limit-ms", "500", "--query", INSERT_SQL)
+SQL_PROBER_OPTIONS: Final = ("--every-ms", "100", "--query", INSERT_SQL)
 WRITE_OUTAGE_THRESHOLD_MS: Final = 300.0
 """The outage threshold for clients that write to disk. They send fewer requests, and wait longer."""
 OCF_POSTGRESQL_SERVICE: Final = DemoService(
@@ -115,25 +113,22 @@ class ServicesDemo(Demo):
     systemd = True
 
     @override
-    def run(self) -> None:
-        """Install the machines, start the services, inject failures, and check what clients notice."""
+    def start(self, stack: ExitStack) -> list[Client]:
         scenario = self.scenario
         self._install()
         scenario.bring_up()
         self.read_takeover_bound()
-        with ExitStack() as stack:
-            self._set_up_disks(stack)
-            self._create_groups()
-            for machine in scenario.lab.plan.node_machines:  # the installation must survive a power loss
-                self._shell(machine.name, f"sync --file-system / {SHARED_MOUNT_POINT}")
-            for service in SERVICES:
-                target = f"{service.address}:{service.port}"
-                record = self._record(service)
-                stack.enter_context(run_prober(scenario.lab, target, record, service.probe, service.prober))
-            self._steps()
-        self._check_at_the_end()
+        self._set_up_disks(stack)
+        self._create_groups()
+        for machine in scenario.lab.plan.node_machines:  # the installation must survive a power loss
+            self._shell(machine.name, f"sync --file-system / {SHARED_MOUNT_POINT}")
+        for service in SERVICES:
+            target, options = f"{service.address}:{service.port}", (*service.probe, *TIMEOUT_OPTION)
+            stack.enter_context(run_prober(scenario.lab, target, self._client(service).record, options, service.prober))
+        return [self._client(service) for service in SERVICES]
 
-    def _steps(self) -> None:
+    @override
+    def steps(self) -> None:
         self._step(
             "node2, which runs all services, loses power",
             lambda: self.disks.power_off("node2"),
@@ -145,7 +140,9 @@ class ServicesDemo(Demo):
         self._power_on("node2")
         owner = self._owners()[NGINX_SERVICE.group]
         self._step(f"nginx on {owner} crashes", lambda: self._crash(owner), (NGINX_SERVICE,), OUTAGE_TOLERANCE_MS)
-        self._step(f"{owner} reboots", lambda: self._shut_down(owner), SERVICES, OUTAGE_TOLERANCE_MS)
+        owners = self._owners()
+        on_owner = [service for service in SERVICES if owners[service.group] == owner]
+        self._step(f"{owner} reboots", lambda: self._shut_down(owner), on_owner, OUTAGE_TOLERANCE_MS)
         self._power_on(owner)
 
     # ---------------------------------------------------------------- start
@@ -229,26 +226,10 @@ class ServicesDemo(Demo):
 
     # ---------------------------------------------------------------- steps
 
-    def _step(
-        self, title: str, act: Callable[[], float], services: tuple[DemoService, ...], max_outage_ms: float
-    ) -> None:
+    def _step(self, title: str, act: Callable[[], float], affected: Sequence[DemoService], bound_ms: float) -> None:
         echo("")
         self.say(title)
-        before = self._owners()
-        began_s = act()
-        self.scenario.wait_until(
-            "all services respond again",
-            lambda: all(self._has_recovered(service, began_s) for service in services),
-            SERVICE_RECOVERY_TIMEOUT_S,
-        )
-        after = self._owners()
-        for service in services:
-            probes = outages.probes_since(self._probes(service), began_s * 1000)
-            length_ms = outages.longest_outage_ms(probes, service.threshold_ms)
-            limit = max_outage_ms + service.start_ms
-            moved = f"{before[service.group]} → {after[service.group]}"
-            what = f"{service.what}: interrupted for {length_ms:.0f} ms, at most {limit:.0f} ms ({moved})"
-            self.check(what, passed=length_ms <= limit)
+        self.watch(act(), {service.group: bound_ms + service.start_ms for service in affected})
 
     def _crash(self, machine: str) -> float:
         began_s = boot_time_s()
@@ -259,35 +240,29 @@ class ServicesDemo(Demo):
         lab = self.scenario.lab
         began_s = boot_time_s()
         self._shell(machine, "systemctl poweroff")
-        self.scenario.wait_until(
-            "the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), MACHINE_OPERATION_TIMEOUT_S
-        )
+        self.wait_until("the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)))
         self.disks.detach(machine)
         return began_s
 
     def _power_on(self, machine: str) -> None:
         self.scenario.lab.power_on(machine)
         self.disks.attach(machine)
-        self.scenario.wait_until(
-            "all nodes vote", lambda: self.scenario.has_voters_up(self.nodes), MACHINE_OPERATION_TIMEOUT_S
-        )
+        self.wait_until_all_vote()
         self.say("all nodes are up again")
 
-    def _check_at_the_end(self) -> None:
-        echo("")
-        for service in (NGINX_SERVICE, STATIC_SITE_SERVICE):
-            probes = self._probes(service)
-            held = not outages.find_split_brain(probes)
-            self.check(
-                f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", passed=held
-            )
+    @override
+    def check_at_the_end(self) -> None:
+        super().check_at_the_end()
+        self._check_writes()
+
+    def _check_writes(self) -> None:
         for service in (OCF_POSTGRESQL_SERVICE, DISK_POSTGRESQL_SERVICE):
-            confirmed = sum(probe.ok for probe in self._probes(service))
+            confirmed = sum(probe.ok for probe in self._client(service).probes())
             stored = int(self._query(service, "select count(*) from written"))
             self.check(
                 f"{service.what}: has all {confirmed} rows that it had confirmed", passed=0 < confirmed <= stored
             )
-        confirmed = sum(probe.ok for probe in self._probes(NFS_SERVICE))
+        confirmed = sum(probe.ok for probe in self._client(NFS_SERVICE).probes())
         written = self._shell(self._owners()[NFS_SERVICE.group], f"cat {NFS_TEST_FILE}")
         whole = written.startswith("".join(map(LINE_FORMAT.format, range(confirmed))))
         self.check(
@@ -296,16 +271,9 @@ class ServicesDemo(Demo):
 
     # ---------------------------------------------------------------- queries
 
-    def _record(self, service: DemoService) -> Path:
-        return self.scenario.lab.directory / f"{service.group}.jsonl"
-
-    def _probes(self, service: DemoService) -> list[outages.Probe]:
-        return outages.read_probes(self._record(service))
-
-    def _has_recovered(self, service: DemoService, began_s: float) -> bool:
-        """Return True if the service has had over 20 probes since `began_s`, and the last five succeeded."""
-        probes = outages.probes_between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
-        return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
+    def _client(self, service: DemoService) -> Client:
+        record = self.scenario.lab.directory / f"{service.group}.jsonl"
+        return Client(service.group, service.what, record, service.threshold_ms)
 
     def _owners(self) -> dict[str, str]:
         groups = self.scenario.cli_json("group", "list")["groups"]
@@ -319,9 +287,7 @@ class ServicesDemo(Demo):
     def _shell(self, machine: str, command: str) -> str:
         lab = self.scenario.lab
         argv = ("bash", "-ec", command)
-        done = backends.run(
-            lab.backend, lab.machine(machine), argv, timeout_s=MACHINE_OPERATION_TIMEOUT_S, capture=True
-        )
+        done = backends.run(lab.backend, lab.machine(machine), argv, timeout_s=HANG_TIMEOUT_S, capture=True)
         if done.returncode:
             first = command.strip().splitlines()[0]
             raise LabError("lab_program_failed", command=f"{first} on {machine}", problem=backends.error_text(done))

@@ -36,34 +36,24 @@ class TwoNodeDemo(WebServerDemo):
         self.step(
             f"{owner}, the owner of the group and of the quorum storage, loses power",
             lambda: lab.power_off(owner),
-            max_outage_ms=self.bound_ms + STORAGE_CLAIM_ALLOWANCE_MS,
+            bound_ms=self.bound_ms + STORAGE_CLAIM_ALLOWANCE_MS,
         )
         self.check(f"{other} now controls the quorum storage", passed=self.holder() == other)
         self.step(
             f"{owner} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(owner),
-            max_outage_ms=OUTAGE_TOLERANCE_MS,
+            bound_ms=OUTAGE_TOLERANCE_MS,
         )
         self.wait_until_all_vote()
         self.start_stale_node(owner, other)
         self.wait_until_all_vote()
         # The next step expects no change, but the failback first waits for the node's readiness check.
-        self.scenario.wait_until(f"the group is back on {self.preferred}", self.is_on_preferred_owner, 60.0)
+        self.wait_until(f"the group is back on {self.preferred}", self.is_on_preferred_owner)
         if not lab.plan.namespaces:
             return
-        self.step(
-            "both nodes lose the quorum storage, and get it back",
-            self.interrupt_storage,
-            max_outage_ms=0.0,
-            changes=False,
-        )
+        self.step("both nodes lose the quorum storage, and get it back", self.interrupt_storage, bound_ms=None)
         self.wait_until_all_vote()
-        self.step(
-            "one of the two networks fails",
-            lambda: lab.partition(1, 2, networks=["a"]),
-            max_outage_ms=0.0,
-            changes=False,
-        )
+        self.step("one of the two networks fails", lambda: lab.partition(1, 2, networks=["a"]), bound_ms=None)
         lab.heal()
         names = {m.name for m in lab.plan.node_machines}
         self.check("both nodes stay up", passed=self.up() == names)
@@ -86,19 +76,19 @@ class TwoNodeDemo(WebServerDemo):
         lab = self.scenario.lab
         self.say(f"{other} loses power, and then a group is created")
         lab.power_off(other)
-        self.scenario.wait_until(f"{other} is declared down", lambda: self.up() == {owner}, 20.0)
+        self.wait_until(f"{other} is declared down", lambda: self.up() == {owner})
         self.cli("group", "create", "written-while-away")
 
         def start() -> float:
             began_s = lab.power_off(owner)
             lab.power_on(other, program=CLI_ARGV)
-            self.scenario.wait_until(
+            self.wait_until(
                 f"{other} forms the cluster and has the group", lambda: self.scenario.serving_node() == other
             )
             return began_s
 
         title = f"{owner} loses power too; {other} has older data, and starts alone"
-        self.step(title, start, max_outage_ms=MAX_COLD_START_MS)
+        self.step(title, start, bound_ms=MAX_COLD_START_MS)
         groups = str(self.scenario.cli_json("group", "list"))
         self.check(
             f"the group that was created while {other} was off still exists", passed="written-while-away" in groups
@@ -111,12 +101,10 @@ class TwoNodeDemo(WebServerDemo):
         began_s = boot_time_s()
         for machine in lab.plan.node_machines:
             lab.set_storage(machine.name, available=False)
-        self.scenario.wait_until(
-            "the quorum resource is reported as down", lambda: not self.scenario.has_voters_up(3), 20.0
-        )
+        self.wait_until("the quorum resource is reported as down", lambda: not self.scenario.has_voters_up(3))
         for machine in lab.plan.node_machines:
             lab.set_storage(machine.name, available=True)
-        self.scenario.wait_until("the quorum resource votes again", lambda: self.scenario.has_voters_up(3), 30.0)
+        self.wait_until("the quorum resource votes again", lambda: self.scenario.has_voters_up(3))
         return began_s
 
     # ---------------------------------------------------------------- queries
@@ -139,9 +127,8 @@ class TwoNodeDemo(WebServerDemo):
         assert isinstance(nodes, list)
         return {str(node["name"]) for node in nodes if node["state"] == "up"}
 
+    @override
     def wait_until_all_vote(self) -> None:
-        """Wait until both nodes and the etcd member on the quorum storage are up and vote."""
-        self.scenario.wait_until(
-            "both nodes and the quorum resource are up", lambda: self.scenario.has_voters_up(3), 60.0
-        )
+        """Also forget the failures so far, which would otherwise lead to a quarantine."""
+        super().wait_until_all_vote()
         self.scenario.reset_failures()

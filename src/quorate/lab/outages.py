@@ -139,6 +139,11 @@ def longest_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRE
     return max((outage.length_ms for outage in find_outages(probes, threshold_ms)), default=0.0)
 
 
+def longest_certain_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> float:
+    """Like `longest_outage_ms`, but ignore the gaps in which only the prober paused."""
+    return max((outage.length_ms for outage in find_outages(probes, threshold_ms) if outage.is_certain), default=0.0)
+
+
 def probes_between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
     """Return the probes that were sent between these times, inclusive."""
     return [probe for probe in probes if begin_ms <= probe.sent_ms <= end_ms]

@@ -14,7 +14,6 @@ import socket
 import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 
 from quorate.core.quorum.votes import MAX_VOTERS
@@ -39,16 +38,6 @@ _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACH
 WEB_SERVER_ARGV = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 SERVER_SCRIPT = b"web_server.py"
 MAX_CMDLINE_BYTES = 1 << 16
-
-
-@dataclass(frozen=True, slots=True)
-class OutageMeasurement:
-    """The downtime that one injected failure or operation caused, and the duration of its phases."""
-
-    outage_ms: float
-    node_before: str
-    node_after: str
-    phases: failover_phases.FailoverPhases | None
 
 
 class Scenario:
@@ -194,23 +183,11 @@ class Scenario:
         probes = outages.read_probes(self.record_path)
         return probes[-1].node if probes and probes[-1].ok else ""
 
-    def measure_outage(self, began_s: float, settle_s: float = 0.4) -> OutageMeasurement:
-        """Measure the service's longest outage since `began_s`, ignoring stalls of the test client itself.
-
-        Sleeps `settle_s` seconds first, so that the client has recorded its latest results.
-        """
-        time.sleep(settle_s)
+    def measure_outage_ms(self, began_s: float) -> float:
+        """Measure the service's longest outage since `began_s`, ignoring stalls of the test client itself."""
+        time.sleep(0.4)  # the client records its latest results
         probes = outages.probes_since(outages.read_probes(self.record_path), began_s * 1000)
-        found = [outage for outage in outages.find_outages(probes) if outage.is_certain]
-        longest = max(found, key=lambda outage: outage.length_ms, default=None)
-        entries = failover_phases.read_logs(self.lab.directory, began_s)
-        ok = [probe for probe in probes if probe.ok]
-        return OutageMeasurement(
-            outage_ms=longest.length_ms if longest is not None else 0.0,
-            node_before=ok[0].node if ok else "",
-            node_after=ok[-1].node if ok else "",
-            phases=failover_phases.measure_phases(entries, GROUP_NAME, began_s),
-        )
+        return outages.longest_certain_outage_ms(probes)
 
     def server_pid(self, machine: Machine) -> int:
         """Return the PID of the web server on this machine."""

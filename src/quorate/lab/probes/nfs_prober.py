@@ -21,7 +21,6 @@ from quorate.lab.probes.nfs_file import NfsFile
 from quorate.runtime.clock import boot_time_s
 
 WRITE_INTERVAL_S: Final = 0.05
-NFS_TIMEOUT_S: Final = 0.5
 LINE_FORMAT: Final = "{:9d}\n"
 
 
@@ -33,6 +32,7 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--target", required=True, metavar="ADDR:PORT", help="address and port of the server")
     parser.add_argument("--file", required=True, type=Path, metavar="PATH", help="file on the share")
     parser.add_argument("--record", required=True, type=Path, metavar="FILE", help="append the results to this file")
+    parser.add_argument("--limit-ms", type=float, default=500.0, help="timeout of a request")
     given = parser.parse_args(arguments)
     host, _, port = given.target.rpartition(":")
     stopped = threading.Event()
@@ -45,7 +45,7 @@ def main(arguments: list[str]) -> None:
             began_s, result = boot_time_s(), "ok"
             try:
                 file = file or NfsFile(
-                    host, int(port), str(given.file.parent), given.file.name, timeout_s=NFS_TIMEOUT_S
+                    host, int(port), str(given.file.parent), given.file.name, timeout_s=given.limit_ms / 1000
                 )
                 line = LINE_FORMAT.format(confirmed).encode()
                 file.write(confirmed * len(line), line)
