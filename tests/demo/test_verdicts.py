@@ -10,6 +10,7 @@ import pytest
 
 from quorate.demo.__main__ import ThreeNodeDemo
 from quorate.demo.client import Client
+from quorate.demo.run import Demo
 from quorate.demo.services import NGINX_SERVICE, SERVICES, ServicesDemo
 from quorate.demo.two_nodes import TwoNodeDemo
 from quorate.lab.outages import Probe
@@ -69,6 +70,7 @@ def play(tmp_path, capsys):
     def run(kind, step, effects):
         class OneStep(kind):
             running = Effects().servers
+            logs = Demo.logs
 
             def start(self, _stack):
                 groups = [service.group for service in SERVICES] if kind.systemd else ["web"]
@@ -138,7 +140,7 @@ SECOND_OWNER = Probe(-55, "ok", 1, "node3")
         (suspension, Effects(events=[("web", "assignment")]), "web was not stopped or started"),
         (suspension, Effects(servers={"node1": {8}}), "the web server has kept its process"),
         (harmless, Effects({"web": steady() + failed(205, 206)}), "no request to web failed; 1 with ECONNREFUSED"),
-        (harmless, Effects({"web": steady() + failed(205, 206, "limit")}), "no request to web failed; 1 with limit"),
+        (harmless, Effects({"web": [*steady(), Probe(500, "limit", 3000)]}), "no request to web failed; 1 with limit"),
         (power_loss, Effects({"web": failover(500)}), "all groups are online again"),
         (power_loss, Effects({"web": served(-100, 0) + failed(0, 500)}, ONLINE), "web responds again"),
         (power_loss, Effects({"web": failover(500) + failed(END_MS + 10, END_MS + 20)}, ONLINE), "web responds again"),
@@ -187,6 +189,7 @@ SLOW = [*SLOW_RESPONSES, *served(900, 1000), *served(END_MS, END_MS + 10)]
                     Effects({"web": failover(9000)}, ONLINE),
                     "9001 ms (node1 → node2), over the bound of 1000",
                 ),
+                (harmless, Effects({"web": [*steady(), Probe(205, "limit", 3000)]}), "0 ms (node1 → node1), within"),
                 (harmless, Effects({"web": SLOW}), "900 ms (node1 → node1), over the bound of 0"),
                 (
                     harmless,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,7 +11,7 @@ from typing import Final
 from quorate.lab import outages
 
 REQUEST_TIMEOUT_MS: Final = 3000
-"""A request without a response fails after this time. It is twice the default lease, so that mere load fails none."""
+"""A request without a response fails after this time. It is twice the default lease, far more than load causes."""
 
 TIMEOUT_OPTION: Final = ("--limit-ms", str(REQUEST_TIMEOUT_MS))
 
@@ -39,8 +40,18 @@ class Client:
         return any(probe.ok and probe.sent_ms >= moment_s * 1000 for probe in self.probes()[-1:])
 
     def failures_since(self, began_s: float) -> Counter[str]:
-        """Count the failed requests by their result."""
-        return Counter(probe.result for probe in self.probes() if not probe.ok and probe.sent_ms >= began_s * 1000)
+        """Count the failed requests by their result.
+
+        An overloaded server lets some requests time out while it answers later ones. That is slowness, and no failure.
+        """
+        failures = Counter[str]()
+        next_response_ms = math.inf
+        for probe in reversed(outages.probes_between(self.probes(), began_s * 1000, math.inf)):
+            if probe.ok:
+                next_response_ms = min(next_response_ms, probe.completed_ms)
+            elif probe.result != "limit" or probe.completed_ms < next_response_ms:
+                failures[probe.result] += 1
+        return failures
 
     def describe_interruption(self, began_s: float, bound_ms: float) -> str:
         """Describe the longest interruption since `began_s`, beside its bound."""

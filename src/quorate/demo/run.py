@@ -112,8 +112,11 @@ class Demo:
 
     def _logged(self, since_s: float, *events: str) -> set[str]:
         """Return the groups for which a node has logged one of these events."""
-        entries = failover_phases.read_logs(self.scenario.lab.directory, since_s)
-        return {str(entry.fields.get("group_name")) for entry in entries if entry.event in events}
+        return {str(entry.fields.get("group_name")) for entry in self.logs(since_s) if entry.event in events}
+
+    def logs(self, since_s: float) -> list[failover_phases.LogEntry]:
+        """Return what the daemons have logged since this moment."""
+        return failover_phases.read_logs(self.scenario.lab.directory, since_s)
 
     def wait_until(self, what: str, predicate: Callable[[], bool]) -> None:
         """Wait for a condition, however slow this machine is. Raise LabError if it does not come true."""
@@ -195,7 +198,7 @@ class WebServerDemo(Demo):
             self.check("the web server has kept its process", passed=after == before)
         else:  # the client reaches only one of two nodes that have the virtual IP
             self.check("no process of the group is left on another node", passed=len(after) <= 1)
-            entries = failover_phases.read_logs(self.scenario.lab.directory, began_s)
+            entries = self.logs(began_s)
             phases = failover_phases.measure_phases(entries, GROUP_NAME, began_s)
             self.note(f"time: {phases.describe() if phases else failover_phases.describe_restart(entries, began_s)}")
         for sentence in self._explanation():

@@ -7,8 +7,11 @@ that clients see is measured separately (`lab.outages`).
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
+
+DAEMON_LOG = "var/log/quorate/service.log"
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,9 +26,14 @@ class LogEntry:
 
 def read_logs(directory: Path, since_s: float = 0.0) -> list[LogEntry]:
     """Return all nodes' log entries since `since_s` (CLOCK_BOOTTIME), in chronological order."""
+    paths = (*directory.glob("node*/log/service.log"), *directory.glob(f"node*/root/{DAEMON_LOG}"))
+    return read_log_files(((path.relative_to(directory).parts[0], path) for path in paths), since_s)
+
+
+def read_log_files(files: Iterable[tuple[str, Path]], since_s: float) -> list[LogEntry]:
+    """Like `read_logs`, for these pairs of a machine's name and its log."""
     found: list[LogEntry] = []
-    for path in (*directory.glob("node*/log/service.log"), *directory.glob("node*/root/var/log/quorate/service.log")):
-        machine = path.relative_to(directory).parts[0]
+    for machine, path in files:
         for line in path.read_text(errors="replace").splitlines():
             try:
                 fields = json.loads(line)
