@@ -10,11 +10,11 @@ import pytest
 
 from quorate.demo.__main__ import ThreeNodeDemo
 from quorate.demo.client import Client
-from quorate.demo.run import Demo
 from quorate.demo.services import NGINX_SERVICE, SERVICES, ServicesDemo
 from quorate.demo.two_nodes import TwoNodeDemo
 from quorate.lab.outages import Probe
 from quorate.lab.plan import LabError
+from quorate.lab.scenario import Scenario
 from quorate.runtime.clock import boot_time_s
 
 END_MS = 1_000_000
@@ -47,13 +47,13 @@ class Effects:
     servers: dict[str, set[int]] = field(default_factory=lambda: {"node1": {7}})
 
 
-class FakeScenario:
+class FakeScenario(Scenario):
     """A cluster of which only files exist. What is not true at once never comes true."""
 
     def __init__(self, directory):
-        machines = [SimpleNamespace(name="node1")]
+        plan = SimpleNamespace(node_machines=[SimpleNamespace(name="node1")], systemd=False)
         backend = SimpleNamespace(is_on=lambda _: True)
-        self.lab = SimpleNamespace(directory=directory, plan=SimpleNamespace(node_machines=machines), backend=backend)
+        self.lab = SimpleNamespace(directory=directory, plan=plan, backend=backend)
 
     def cli(self, *_):
         return ""
@@ -70,7 +70,6 @@ def play(tmp_path, capsys):
     def run(kind, step, effects):
         class OneStep(kind):
             running = Effects().servers
-            logs = Demo.logs
 
             def start(self, _stack):
                 groups = [service.group for service in SERVICES] if kind.systemd else ["web"]
@@ -141,7 +140,7 @@ SECOND_OWNER = Probe(-55, "ok", 1, "node3")
         (suspension, Effects(servers={"node1": {8}}), "the web server has kept its process"),
         (harmless, Effects({"web": steady() + failed(205, 206)}), "no request to web failed; 1 with ECONNREFUSED"),
         (harmless, Effects({"web": [*steady(), Probe(500, "limit", 3000)]}), "no request to web failed; 1 with limit"),
-        (power_loss, Effects({"web": failover(500)}), "all groups are online again"),
+        (power_loss, Effects({"web": failover(500)}), "web is online again"),
         (power_loss, Effects({"web": served(-100, 0) + failed(0, 500)}, ONLINE), "web responds again"),
         (power_loss, Effects({"web": failover(500) + failed(END_MS + 10, END_MS + 20)}, ONLINE), "web responds again"),
         (suspension, Effects({"web": served(-100, 0)}), "web responds again"),

@@ -84,11 +84,12 @@ class Demo:
         Raise LabError if a service does not return.
         """
         restarting = set(bounds_ms) if restarts else set()
-        self.wait_until("all groups are online again", lambda: restarting <= self._logged(began_s, "group online"))
+        for group in sorted(restarting):
+            self.scenario.wait_online(began_s, HANG_TIMEOUT_S, group)
         since_s = boot_time_s() + (0.0 if len(restarting) == len(self.clients) else WATCH_S)
         for client in self.clients:
             self.wait_until(f"{client.what} responds again", partial(client.is_served_since, since_s))
-        changed = self._logged(began_s, "assignment", "group changing")
+        changed = self.scenario.groups_with(began_s, "assignment", "group changing")
         for client in self.clients:
             self.note(client.describe_interruption(began_s, bounds_ms.get(client.group, 0.0)))
             if client.group in bounds_ms:
@@ -109,14 +110,6 @@ class Demo:
                     f"two nodes never responded at the same time ({len(probes)} requests to {client.group})",
                     passed=not outages.find_split_brain(probes),
                 )
-
-    def _logged(self, since_s: float, *events: str) -> set[str]:
-        """Return the groups for which a node has logged one of these events."""
-        return {str(entry.fields.get("group_name")) for entry in self.logs(since_s) if entry.event in events}
-
-    def logs(self, since_s: float) -> list[failover_phases.LogEntry]:
-        """Return what the daemons have logged since this moment."""
-        return failover_phases.read_logs(self.scenario.lab.directory, since_s)
 
     def wait_until(self, what: str, predicate: Callable[[], bool]) -> None:
         """Wait for a condition, however slow this machine is. Raise LabError if it does not come true."""
@@ -198,7 +191,7 @@ class WebServerDemo(Demo):
             self.check("the web server has kept its process", passed=after == before)
         else:  # the client reaches only one of two nodes that have the virtual IP
             self.check("no process of the group is left on another node", passed=len(after) <= 1)
-            entries = self.logs(began_s)
+            entries = self.scenario.logs(began_s)
             phases = failover_phases.measure_phases(entries, GROUP_NAME, began_s)
             self.note(f"time: {phases.describe() if phases else failover_phases.describe_restart(entries, began_s)}")
         for sentence in self._explanation():

@@ -26,7 +26,7 @@ from typing import Final, override
 from quorate.cli.terminal import echo
 from quorate.demo.client import TIMEOUT_OPTION, Client
 from quorate.demo.run import HANG_TIMEOUT_S, OUTAGE_TOLERANCE_MS, Demo
-from quorate.lab import backends, failover_phases, outages
+from quorate.lab import backends, outages
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_MOUNT_POINT, LabError
 from quorate.lab.power_switch import FENCE_AGENT_NAME, FENCE_AGENT_SOURCE, run_power_switch
 from quorate.lab.probes.nfs_prober import LINE_FORMAT
@@ -270,14 +270,6 @@ class ServicesDemo(Demo):
         )
 
     # ---------------------------------------------------------------- queries
-
-    @override
-    def logs(self, since_s: float) -> list[failover_phases.LogEntry]:
-        """These machines have disks of their own, which only their processes see."""
-        backend, machines = self.scenario.lab.backend, self.scenario.lab.plan.node_machines
-        pids = {m.name: backend.execution_target(m).first_process for m in machines if backend.is_on(m)}
-        files = ((name, Path(f"/proc/{pid}/root/{failover_phases.DAEMON_LOG}")) for name, pid in pids.items())
-        return failover_phases.read_log_files(files, since_s)
 
     def _client(self, service: DemoService) -> Client:
         record = self.scenario.lab.directory / f"{service.group}.jsonl"

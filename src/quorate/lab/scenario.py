@@ -170,24 +170,33 @@ class Scenario:
         """Return the machine that owns the group, according to the cluster."""
         return self.lab.machine(str(self.cli_json("group", "show", GROUP_NAME)["owner"]))
 
-    def wait_online(self, since_s: float, timeout_s: float = 20.0) -> None:
-        """Wait until a node reports that the group came online after `since_s`."""
-        self.wait_until(
-            "the group is online again",
-            lambda: any(e.event == "group online" for e in failover_phases.read_logs(self.lab.directory, since_s)),
-            timeout_s,
-        )
+    def logs(self, since_s: float) -> list[failover_phases.LogEntry]:
+        """Return what the daemons have logged since this moment."""
+        if not self.lab.plan.systemd:
+            return failover_phases.read_logs(self.lab.directory, since_s)
+        # These machines have disks of their own, which only their processes see.
+        backend, machines = self.lab.backend, self.lab.plan.node_machines
+        pids = {m.name: backend.execution_target(m).first_process for m in machines if backend.is_on(m)}
+        files = ((name, Path(f"/proc/{pid}/root/{failover_phases.DAEMON_LOG}")) for name, pid in pids.items())
+        return failover_phases.read_log_files(files, since_s)
+
+    def groups_with(self, since_s: float, *events: str) -> set[str]:
+        """Return the groups for which a node has logged one of these events since this moment."""
+        return {str(entry.fields.get("group_name")) for entry in self.logs(since_s) if entry.event in events}
+
+    def wait_online(self, since_s: float, timeout_s: float = 20.0, group: str = "") -> None:
+        """Wait until a node reports that this group, or else any group, came online after `since_s`."""
+
+        def is_online() -> bool:
+            online = self.groups_with(since_s, "group online")
+            return group in online if group else bool(online)
+
+        self.wait_until(f"{group or 'the group'} is online again", is_online, timeout_s)
 
     def serving_node(self) -> str:
         """Return the name of the node that served the last probe, or "" if that probe failed."""
         probes = outages.read_probes(self.record_path)
         return probes[-1].node if probes and probes[-1].ok else ""
-
-    def measure_outage_ms(self, began_s: float) -> float:
-        """Measure the service's longest outage since `began_s`, ignoring stalls of the test client itself."""
-        time.sleep(0.4)  # the client records its latest results
-        probes = outages.probes_since(outages.read_probes(self.record_path), began_s * 1000)
-        return outages.longest_certain_outage_ms(probes)
 
     def server_pid(self, machine: Machine) -> int:
         """Return the PID of the web server on this machine."""
