@@ -34,6 +34,7 @@ class CibElement(BaseSourceItem):
         super().__init__(line)
         self.tag, self.parent = tag, parent
         self.children: list[CibElement] = []
+        self._by_tags: dict[tuple[str, ...], list[CibElement]] = {}
         self._attributes, self._read = attributes, set(IGNORED_ATTRIBUTES)
         if tag in CIB_WRAPPER_TAGS:
             self.accept()
@@ -49,8 +50,10 @@ class CibElement(BaseSourceItem):
             self._read.add(name)
 
     def all(self, *tags: str) -> list[CibElement]:
-        """Return the children with one of these tags."""
-        return [child for child in self.children if child.tag in tags]
+        """Return the children with one of these tags. Call this only when the whole file is parsed."""
+        if tags not in self._by_tags:  # each primitive looks for templates among all resources
+            self._by_tags[tags] = [child for child in self.children if child.tag in tags]
+        return [*self._by_tags[tags]]
 
     def first(self, tag: str) -> CibElement:
         """Return the first child with this tag, or an empty element."""
@@ -101,13 +104,13 @@ class _Unsafe(Exception):
 
 def parse_cib(data: bytes) -> CibElement:
     """Parse a CIB and return its `configuration` element. Raise Refused if the file is not a CIB."""
-    parser = expat.ParserCreate()
+    parser = expat.ParserCreate("utf-8")  # a converted file can still declare its former encoding
     root = CibElement("", {}, 0)
     stack = [root]
 
     def start(tag: str, attributes: dict[str, str]) -> None:
         if len(stack) > MAX_XML_DEPTH:
-            raise _Unsafe("too many elements are inside each other")
+            raise _Unsafe(f"more than {MAX_XML_DEPTH} elements are inside each other")
         stack.append(CibElement(tag, attributes, parser.CurrentLineNumber, stack[-1]))
         stack[-2].children.append(stack[-1])
 

@@ -103,10 +103,15 @@ class DraftConfiguration(MutableState):
     group_names: NameAllocator = field(default_factory=NameAllocator)
     checks: dict[str, Entry] = {}
     check_names: NameAllocator = field(default_factory=NameAllocator)
+    awaited: set[str] = set()
+    """The groups for which another group waits, or whose instances it needs."""
+    _group_by_resource: dict[str, str] = {}
 
     def group_of(self, resource: str) -> str:
         """Return the name of the group that contains the resource."""
-        return next(name for name, group in self.groups.items() if resource in group.members)
+        if resource not in self._group_by_resource:  # it was added since the last call
+            self._group_by_resource = {one: name for name, group in self.groups.items() for one in group.members}
+        return self._group_by_resource[resource]
 
     def merge(self, group: str, into: str) -> None:
         """Merge `group` into the group `into`, because the two must run on the same node.
@@ -117,6 +122,7 @@ class DraftConfiguration(MutableState):
             return
         gone, left = self.groups.pop(group), self.groups[into]
         left.members += gone.members
+        self._group_by_resource |= dict.fromkeys(gone.members, into)
         left.settings = gone.settings | left.settings
         left.banned |= gone.banned
         left.unlabelled |= gone.unlabelled
@@ -135,6 +141,8 @@ class DraftConfiguration(MutableState):
 
     def waits_for(self, group: str, other: str) -> bool:
         """Return True if `group` starts only after `other`, directly or transitively."""
+        if other != group and other not in self.awaited:  # or each link of a long chain would walk along all others
+            return False
         return other in transitive_closure(
             group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_instance_of", ())]
         )

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorate.importers.report import BaseSourceItem
+from quorate.importers.report import MAX_IMPORT_BYTES, BaseSourceItem
 from quorate.model.problems import Refused, error
 from quorate.model.security.secret_rule import secrets_in_text
 
@@ -89,12 +89,15 @@ def _join_without_secrets(words: list[str]) -> str:
 def parse_statements(text: str) -> Statement:
     """Parse the file into a root statement. Raise Refused if braces do not match."""
     root = Statement("", 0)
-    blocks, variables = [root], dict[str, str]()
+    blocks, variables, expanded = [root], dict[str, str](), 0
     for number, line in _lines(text):
         found = _VARIABLE.fullmatch(line)
         if found is not None:
             variables[found[1]] = found[2].strip()
             continue
+        expanded += sum(len(variables.get(name, "")) for name in _USE.findall(line))
+        if expanded > MAX_IMPORT_BYTES:
+            raise _syntax_error(number, f"its variables expand to more than {MAX_IMPORT_BYTES >> 20} MiB")
         line = _USE.sub(lambda use: variables.get(use[1], use[0]), line)
         current: Statement | None = None
         for word in _TOKEN.findall(line):
@@ -103,8 +106,10 @@ def parse_statements(text: str) -> Statement:
             if word == "{":
                 # The brace can be on the line after the block's name.
                 opened = current or (blocks[-1].children[-1] if blocks[-1].children else None)
-                if opened is None or len(blocks) > MAX_BLOCK_DEPTH:
+                if opened is None:
                     raise _syntax_error(number, "a block has no name")
+                if len(blocks) > MAX_BLOCK_DEPTH:
+                    raise _syntax_error(number, f"more than {MAX_BLOCK_DEPTH} blocks are inside each other")
                 blocks.append(opened)
                 current = None
             elif word == "}":

@@ -94,6 +94,7 @@ class _ResourceReader:
         self.attributes = NodeAttributes(
             {n: read_nvpairs(self._report, "instance_attributes", named[n]) for n in self.nodes}
         )
+        self._used_types = set[str]()
         self.fences: list[Primitive] = []
         self.disks: dict[str, str] = {}
         """The DRBD resource name of each Replicated Disk, by resource name."""
@@ -184,11 +185,12 @@ class _ResourceReader:
         if made is None:
             return None
         only_once = made.manifest is not None and made.manifest.has(TypeCharacteristic.SINGLE_CLUSTER_INSTANCE)
-        if only_once and any(other.type == made.draft.type for other in self.drafts.resources.values()):
+        if only_once and made.draft.type in self._used_types:
             self._report.mark_skipped(
                 primitive.element, warning("import_twice", name=primitive.id, type=made.draft.type)
             )
             return None
+        self._used_types.add(made.draft.type)
         self.drafts.resources[made.name] = made.draft
         return made
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from collections import defaultdict
 from typing import NamedTuple
 
 from quorate.importers.cib_tree import CibElement
@@ -71,12 +72,11 @@ def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, sec
     before = {name: (group.source, group.members[0], set(group.banned)) for name, group in drafts.groups.items()}
     own_bans = {resource: set(drafts.groups[drafts.group_of(resource)].banned) for resource in replicated}
     # Pacemaker also bans a dependent resource from the nodes that its primary may not use. The reverse is new.
-    follows = [
-        (drafts.group_of(follower), drafts.group_of(main))
-        for constraint, score, resources in found
-        if score == SCORE_INFINITY and len(constraint.all("resource_set")) <= 1
-        for main, follower in itertools.pairwise(resources)
-    ]
+    follows = defaultdict[str, list[str]](list)
+    for constraint, score, resources in found:
+        if score == SCORE_INFINITY and len(constraint.all("resource_set")) <= 1:
+            for main, follower in itertools.pairwise(resources):
+                follows[drafts.group_of(follower)].append(drafts.group_of(main))
     for _, score, resources in found:
         for resource in resources[1:] if score == SCORE_INFINITY else ():
             drafts.merge(drafts.group_of(resource), drafts.group_of(resources[0]))
@@ -84,9 +84,9 @@ def add_colocations(drafts: DraftConfiguration, members: ConvertedResources, sec
         group = drafts.groups[drafts.group_of(resource)]
         if lost := ", ".join(sorted(group.banned - banned)):
             drafts.report.mark_changed(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
-    for name, (source, resource, _) in before.items():
-        mains = transitive_closure(name, lambda at: [main for follower, main in follows if follower == at])
-        wider = drafts.groups[drafts.group_of(resource)].banned.difference(*(before[main][2] for main in mains))
+    for name, (source, resource, banned) in before.items():
+        if wider := drafts.groups[drafts.group_of(resource)].banned - banned:
+            wider.difference_update(*(before[main][2] for main in transitive_closure(name, follows.__getitem__)))
         if wider and resource not in replicated:
             drafts.report.mark_changed(
                 source, warning("import_wider_ban", name=resource, nodes=", ".join(sorted(wider)))
@@ -154,6 +154,7 @@ def _need_instance(drafts: DraftConfiguration, constraint: CibElement, first: st
         drafts.report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))
     else:
         drafts.groups[group].require("needs_instance_of", other)
+        drafts.awaited.add(other)
         drafts.report.mark_imported(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
@@ -237,6 +238,7 @@ def _start_after(drafts: DraftConfiguration, constraint: CibElement, first: str,
         report.mark_changed(constraint, warning("import_cycle", name=constraint.title, first=first, then=then))
     elif group != other:
         drafts.groups[group].waits_for.append(other)
+        drafts.awaited.add(other)
         report.mark_imported(constraint, f"group {group} waits for group {other}")
         report.mark_changed(constraint, warning("import_group_order", name=constraint.title, group=group, other=other))
     else:

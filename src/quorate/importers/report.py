@@ -7,12 +7,15 @@ dropped silently (decision 0218).
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from typing import Literal, Protocol
+from typing import Final, Literal, Protocol
 
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, warning
 from quorate.schema.configuration import Configuration
 from quorate.wire.configuration_file import serialize_configuration
+
+MAX_IMPORT_BYTES: Final = 32 << 20
+"""The limit of a file to import. The status section of a CIB can be far larger than its configuration."""
 
 
 class ImportReportEntry(Value, frozen=True, kw_only=True):

@@ -225,7 +225,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_not_keepalived": Message(
         "the file is no configuration of keepalived: {problem}",
-        cause="A bracket or a quotation mark has no partner.",
+        cause="A bracket or a quotation mark has no partner, or the file exceeds a limit.",
         remedy="check the file with keepalived --config-test",
     ),
     "import_not_xml": Message(
