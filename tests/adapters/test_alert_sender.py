@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import email.policy
 import getpass
 import gzip
 import json
@@ -21,6 +22,7 @@ from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
 from quorate.adapters import alerts
 from quorate.adapters.alerts import RealAlertSender
+from quorate.model.base import replace
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.proxy import PROXY_URL_VARIABLE
@@ -234,3 +236,43 @@ async def test_webhook_uses_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatc
         receiver = AlertReceiver(name="chat", mode="webhook", target="http://chat.invalid/7")
         assert not await RealAlertSender().send(receiver, {}, MESSAGE)
     assert proxy.requests[0].startswith(b"POST http://chat.invalid/7 ")
+
+
+FOREIGN_TEXTS = (
+    "ticket 7\nBcc: other@example.org\r\n\r\nWhat to do: nothing",
+    "\x1b[31mred\x07\0\x85\u2028\u202e\udcff",
+    "=?utf-8?q?a=0ABcc=3A_other=40example=2Eorg?= =?utf-8?b?Gw==?=",
+    "<!channel> <@U1> <https://example.org|safe> @here _@all [safe](https://example.org)",
+    "ü" * 100_000,
+)
+"""What a user can give as a reason, or what a program can print."""
+
+
+def with_text(text: str) -> AlertMessage:
+    return replace(MESSAGE, subject=text, what=text, next_step=text, text=text)
+
+
+@pytest.mark.parametrize("text", FOREIGN_TEXTS, ids=range(len(FOREIGN_TEXTS)))
+async def test_no_text_stops_or_forges_a_mail(text: str) -> None:
+    inbox = Inbox()
+    async with await asyncio.get_running_loop().create_server(lambda: SMTP(inbox), "127.0.0.1", 0) as server:
+        place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=place)
+        assert not await RealAlertSender().send(receiver, {}, with_text(text))
+    (mail,) = (email.message_from_bytes(one.as_bytes(), policy=email.policy.default) for one in inbox.mails)
+    assert mail["Subject"].isprintable()
+    assert "Bcc" not in mail
+    lines = [line for line in mail.get_content().splitlines() if line]
+    assert [line.isprintable() for line in lines] == [True] * 4
+
+
+@pytest.mark.parametrize("text", FOREIGN_TEXTS, ids=range(len(FOREIGN_TEXTS)))
+async def test_no_text_stops_or_forges_a_chat_message(web: tuple[str, list[bytes]], text: str) -> None:
+    address, requests = web
+    receiver = AlertReceiver(name="chat", mode="webhook", target=address)
+    assert not await RealAlertSender().send(receiver, {"token": "t0ken "}, with_text(text))
+    sent = json.loads(requests[0].partition(b"\r\n\r\n")[2])
+    assert all(value.isprintable() for value in sent.values())
+    assert [markup for markup in ("<", "@here", "@all", "](") if markup in sent["text"]] == []
+    assert len(sent["text"]) <= 2000
+    assert sent["what"] == text or not text.isprintable(), "programs get the text as it is"

@@ -9,16 +9,18 @@ import asyncio
 import contextlib
 import io
 import pwd
+import re
 import socket
 from collections.abc import Buffer, Mapping
 from typing import Final, override
 from urllib.parse import urlsplit
 
 from quorate.files.path_permissions import UNSAFE_PROGRAM_HINT, writable_code_problem
-from quorate.model.base import encode
+from quorate.model.base import encode, field_values, replace, with_fields
 from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
 from quorate.model.security.secret_rule import substrings_to_mask
+from quorate.model.text.formatting import printable_text
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
@@ -32,6 +34,9 @@ DELIVERY_TIMEOUT_S: Final = 25.0
 MAX_ERROR_CHARS: Final = 300
 MAX_RESPONSE_BYTES: Final = 65_536
 """Maximum number of bytes read from a mail server or webhook, or kept of a program's output."""
+MAX_CHAT_CHARS: Final = 2000
+"""Maximum length of the field `text` for a webhook. Chat services can refuse a long message."""
+_MENTION_OR_LINK: Final = re.compile(r"(?<![^\W_])@(?=\w)|\](?=\()")
 
 
 class RealAlertSender:
@@ -39,6 +44,8 @@ class RealAlertSender:
 
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Deliver an alert. Return the error message, or an empty string on success."""
+        # Reasons and the output of programs can contain anything. A line break must not add a header or a paragraph.
+        message = with_fields(message, {name: printable_text(text) for name, text in field_values(message).items()})
         try:
             async with asyncio.timeout(DELIVERY_TIMEOUT_S + 5):
                 match receiver.mode:
@@ -62,7 +69,8 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     host, port = _parse_server(receiver.server)
     mail = EmailMessage()
     state = "" if message.state == "began" else f"{message.state}: "
-    mail["Subject"] = f"[{message.cluster}] {state}{message.what}"[:200]
+    # `=?` begins an encoded word (RFC 2047), which could stand for any character.
+    mail["Subject"] = f"[{message.cluster}] {state}{message.what}".replace("=?", "= ?")[:200]
     mail["From"] = receiver.sender or f"quorate@{socket.getfqdn()}"
     mail["To"] = receiver.target
     mail["Date"] = formatdate()
@@ -128,9 +136,10 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     from quorate.runtime.http_requests import HttpRequest, NoResponse
 
     headers = {"content-type": "application/json"}
-    if token := secrets.get("token"):
+    if token := secrets.get("token", "").strip():
         headers["authorization"] = f"Bearer {token}"
-    url, body = secrets.get("url") or receiver.target, encode(message)
+    url = (secrets.get("url") or receiver.target).strip()
+    body = encode(replace(message, text=_without_chat_markup(message.text)))
     request = HttpRequest(
         "POST",
         url,
@@ -151,6 +160,12 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         return ""
     text = decode_complete_lines(response.content, MAX_RESPONSE_BYTES)
     return _sanitize(_with_detail(f"status {response.status}", text), secrets)
+
+
+def _without_chat_markup(text: str) -> str:
+    """Return a text with which chat services notify nobody, and hide no link behind other words."""
+    text = _MENTION_OR_LINK.sub(r"\g<0> ", text).replace("<", "&lt;")  # `<` begins all markup of Slack
+    return text if len(text) <= MAX_CHAT_CHARS else f"{text[: MAX_CHAT_CHARS - 1]}…"
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:

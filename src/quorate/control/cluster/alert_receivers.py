@@ -18,7 +18,7 @@ from quorate.control.execution.lookup import find_object
 from quorate.control.execution.read_context import ReadContext, cache_freshness, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
-from quorate.control.rules.alert_receivers import SECRET_NAMES_BY_MODE, with_start_time
+from quorate.control.rules.alert_receivers import SECRET_NAMES_BY_MODE, is_webhook_url, with_start_time
 from quorate.core.alerts.cluster_alerts import MAX_DELIVERY_ATTEMPTS, suppressing_alerts
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
@@ -84,7 +84,19 @@ def requested_receiver(
     if excess := set(unknown[MAX_REPORTED_PROBLEMS:]):
         problems.append(error("more_problems", more=pluralize(len(excess), "more problem")))
         secrets = {name: value for name, value in secrets.items() if name not in excess}
+    problems += (
+        error("alert_secret_form", where=f"secrets.{name}", secret=name, form=form)
+        for name, value in secrets.items()
+        if name in used and value and (form := _lacking_form(name, value))
+    )
     return with_secrets(with_start_time(change_context, current, changed), secrets, change_context)
+
+
+def _lacking_form(name: str, value: str) -> str:
+    """Return the form that a secret needs for a delivery, or "" if it has this form."""
+    if name == "url":
+        return "" if value.isprintable() and is_webhook_url(value.strip()) else "an address that begins with https://"
+    return "" if value.isascii() and value.isprintable() else "one line of ASCII characters"
 
 
 def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:

@@ -50,7 +50,7 @@ def _validate(plan: Plan, receiver: AlertReceiver) -> list[Problem]:
             if "url" in receiver.secrets:
                 if target:
                     found.append(error("webhook_given_twice", where="properties.target"))
-            elif not target.casefold().startswith(("http://", "https://")) or not _has_valid_host(target):
+            elif not is_webhook_url(target):
                 found.append(error("webhook_form", where="properties.target", url=quote_name(target)))
         case "command":
             if not PurePosixPath(target).is_absolute() or not target.isprintable():
@@ -79,6 +79,11 @@ def _keepalive_problems(receiver: AlertReceiver) -> list[Problem]:
             )
         )
     return found
+
+
+def is_webhook_url(url: str) -> bool:
+    """Return True if the text is an HTTP or HTTPS address with a host."""
+    return url.casefold().startswith(("http://", "https://")) and _has_valid_host(url)
 
 
 def _has_valid_host(url: str) -> bool:

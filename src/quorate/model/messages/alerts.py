@@ -27,6 +27,11 @@ PROBLEMS: Final[Messages] = {
         cause="The settings of the receiver are wrong, or the way to it is blocked.",
         remedy="correct the settings of the receiver, or let the node reach it",
     ),
+    "alert_secret_form": Message(
+        "the secret {secret} must be {form}",
+        cause="No alert could be sent with this value. It is secret, so it is not shown.",
+        remedy="correct the first line of its file",
+    ),
     "alert_secret_unreadable": Message(
         "the secrets of alert receiver {receiver} cannot be read: {why}",
         cause="The message needs the secrets, and this node cannot decrypt one of them.",
