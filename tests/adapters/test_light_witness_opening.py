@@ -153,6 +153,11 @@ def test_error_about_invalid_toml_does_not_repeat_the_secret(path: Path, content
 def test_credentials_file_that_is_not_utf_8_is_reported(path: Path) -> None:
     path.write_bytes(b"[s3]\naccess_key_id = '\xe4'")
     assert codes(path) == ["light_credentials_not_utf8"]
+    assert problems(path)[0].what.startswith(f"line 2 of {path} ")
+
+
+def test_credentials_file_can_begin_with_a_byte_order_mark(path: Path) -> None:
+    assert read_credentials(write(path, f"\ufeff{BOTH_KINDS}"), "s3").access_key_id == "id"
 
 
 def test_light_witness_opens_for_share_s3_and_azure(path: Path, tmp_path: Path) -> None:

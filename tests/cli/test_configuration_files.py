@@ -148,7 +148,7 @@ groups:
     prioritty: 5
     preferred_owners: [node9]
     resources:
-      site: {type: Generic Application, properties: {command_line: 7}, restart_threshold: many}
+      site: {type: Generic Application, properties: {command_line: [7]}, restart_threshold: many}
       nothing: {properties: {a: 1}}
   mail: 7
 grups: {}

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Collection, Iterator, Mapping
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple, get_args, get_origin
 
 import msgspec
 
@@ -71,6 +71,8 @@ def parse_fields[ValueT: Value](raw: Mapping[str, Any], kind: type[ValueT]) -> V
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value
+            if choices := _choices(fields[name].type):
+                why += f"; the values are {', '.join(choices)}"
             problems.append(error("field_ill_typed", where=name, field=name, problem=why))
     problems = build_capped_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
     missing = [name for name, field in fields.items() if field.required and name not in raw]
@@ -87,6 +89,13 @@ def _fields_of(kind: type[Value]) -> Mapping[str, msgspec.structs.FieldInfo]:
     Cached, because msgspec evaluates the annotations on every call.
     """
     return {field.encode_name: field for field in msgspec.structs.fields(kind)}
+
+
+def _choices(annotation: object) -> list[str]:
+    """Return the values of a `Literal`, also inside a union or a list."""
+    if get_origin(annotation) is Literal:
+        return [str(choice) for choice in get_args(annotation) if choice != ""]
+    return [choice for inner in get_args(annotation) for choice in _choices(inner)]
 
 
 def _unknown_field(found: str | _UnknownField, fields: Collection[str]) -> Problem:

@@ -77,11 +77,13 @@ from quorate.model.base import LocalValue, Value
 from quorate.model.security.users import Role
 from quorate.schema import api, internal_api
 from quorate.schema.api_operation import ApiOperation
+from quorate.schema.configuration import MAX_CONFIGURATION_BYTES
 
 MAX_BODY_BYTES: Final = 1 << 20
 MAX_UNPRIVILEGED_BODY_BYTES: Final = 64 << 10
 """Maximum body size that the daemon parses for a non-administrator, in bytes."""
-MAX_CONFIGURATION_BODY_BYTES: Final = 4 << 20
+MAX_CONFIGURATION_BODY_BYTES: Final = 2 * MAX_CONFIGURATION_BYTES + MAX_BODY_BYTES
+"""Room for the largest file, whose line breaks and quotation marks take two bytes in JSON, and for its secrets."""
 MAX_RESTORE_BODY_BYTES: Final = 64 << 20
 
 

@@ -38,6 +38,8 @@ from quorate.wire.console_connection import make_session_key
 BEARER_PREFIX: Final = "Bearer "
 TOKEN_BYTES: Final = 32
 MIN_PASSWORD_LENGTH: Final = 12
+MAX_PASSWORD_LENGTH: Final = 4096
+"""A longer password might not fit into the request of a sign-in."""
 MAX_PENDING_SIGN_INS: Final = 20
 MAX_SIGN_IN_LINKS_PER_MINUTE: Final = 30
 MAX_CONCURRENT_PASSWORD_CHECKS: Final = 2
@@ -181,9 +183,11 @@ def _session_token_hash(request: Request) -> str:
 
 
 async def hash_new_password(password: str) -> str:
-    """Return the hash of a new password. Raises Refused if the password is too short."""
+    """Return the hash of a new password. Raises Refused if the password is too short or too long."""
     if len(password) < MIN_PASSWORD_LENGTH:
         raise Refused([error("password_short", where="password", minimum=MIN_PASSWORD_LENGTH)])
+    if len(password) > MAX_PASSWORD_LENGTH:
+        raise Refused([error("field_too_long", where="password", field="password", maximum=MAX_PASSWORD_LENGTH)])
     return await in_thread(hash_password, password)
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from quorate.adapters.encryption import keyring_from_text
 from quorate.cli.cluster_setup import RunOnMachine, run_checked
 from quorate.cli.remote_hosts import echo_progress_line
-from quorate.cli.secret_files import derive_backup_key
+from quorate.cli.secret_files import read_backup_key
 from quorate.cli.session import print_problem
 from quorate.cli.terminal import echo
 from quorate.client.backups import read_valid_backup, without_unused_entries
@@ -93,7 +93,6 @@ class ClusterRebuild(LocalValue):
 def read_rebuild(file: str, map_nodes: Mapping[str, str], passphrase_file: str | None, *, ask: bool) -> ClusterRebuild:
     """Read a backup and its passphrase. Raise Refused if either cannot be read."""
     backup = read_valid_backup(Path(file))
-    form = backup.manifest.passphrase
-    key = derive_backup_key(passphrase_file, form, ask=ask) if form is not None else ""
+    key = read_backup_key(backup, passphrase_file, ask=ask)
     request = RestoreRequest(archive=without_unused_entries(backup), key=key, map_nodes=dict(map_nodes), rebuild=True)
     return ClusterRebuild(backup, request)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final, NoReturn
 
-from quorate.cli.secret_files import read_secret
+from quorate.cli.secret_files import read_secret_entries
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.common_properties.parsing import value_from_text
@@ -57,15 +57,15 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
 def read_secret_properties(given: Iterable[str], find: PropertyLookup) -> dict[str, PropertyValue]:
     """Read secret property values from the files in `NAME=FILE` arguments.
 
-    A string property gets the first line of its file, and a list property gets every line.
+    A string property gets the first line of its file, and a list property gets every entry.
     """
     made: dict[str, PropertyValue] = {}
     for name, path in parse_pairs("--secret-file", given).items():
-        lines, found = read_secret(f"--secret-file {name}", path), find(name)
+        lines, found = read_secret_entries(name, path), find(name)
         is_list = found is not None and found.kind is PropertyKind.STRINGS
         if found is not None and found.form is PropertyForm.KEY_AND_CERTIFICATES:
             _require_usable_certificate(path, "\n".join((*lines, "")))
-        made[name] = [line for line in lines if line] if is_list else lines[0]
+        made[name] = [*lines] if is_list else lines[0]
     return made
 
 

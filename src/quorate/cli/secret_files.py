@@ -5,16 +5,17 @@ Secrets must not be command-line arguments, because those appear in the process 
 
 from __future__ import annotations
 
+import io
 import sys
 from collections.abc import Callable
-from pathlib import Path
 
 import click
 
 from quorate.cli import prompts
+from quorate.cli.input_files import describe_file, read_text
 from quorate.cli.session import parse_pairs, refuse_options
-from quorate.client.backups import derive_key
-from quorate.model.backup.archive import ScryptParameters
+from quorate.client.backups import key_for_restore
+from quorate.model.backup.archive import Backup
 from quorate.model.problems import Refused, error
 
 
@@ -22,22 +23,32 @@ def read_secret(option: str, path: str) -> list[str]:
     """Return the lines of a secret's file, or of standard input for `-`. Raise Refused if it is empty."""
     lines = read_text(path).splitlines()
     if not lines or not lines[0]:
-        raise Refused([error("secret_file_empty", option=option, source=_source(path))])
+        raise Refused([error("secret_file_empty", option=option, source=describe_file(path))])
     return lines
 
 
-def read_text(path: str) -> str:
-    """Return the text in a file. `-` means standard input. May raise Refused."""
-    try:
-        return sys.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
-    except (OSError, UnicodeDecodeError) as problem:
-        why = problem.strerror if isinstance(problem, OSError) else problem
-        source = _source(path)
-        raise Refused([error("file_not_readable", source=source, problem=why)]) from problem
+def read_secret_entries(name: str, path: str) -> list[str]:
+    """Return the entries of the secret `name`: the variables of an environment file, or else the non-empty lines.
 
+    Other lists of NAME=value, such as the passwords of a Samba share, are not environments: there, a quotation mark
+    or a `#` is a part of the value. May raise Refused.
+    """
+    if name.casefold() != "secret_environment":
+        first, *more = read_secret(f"--secret-file {name}", path)
+        return [first, *(line for line in more if line.strip())]
+    from dotenv.parser import parse_stream  # unlike `dotenv_values`, it reports wrong lines, and expands no `$`
 
-def _source(path: str) -> str:
-    return "standard input" if path == "-" else f"file {path}"
+    entries, source = list[str](), describe_file(path)
+    for found in parse_stream(io.StringIO(read_text(path))):
+        if found.error or (found.key is not None and (found.value is None or "=" in found.key)):
+            text = found.original.string  # it begins with the empty lines before the variable
+            line = found.original.line + text.count("\n") - text.lstrip().count("\n")
+            raise Refused([error("environment_line_form", source=source, line=line)])
+        if found.key is not None:
+            entries.append(f"{found.key}={found.value}")
+    if not entries:
+        raise Refused([error("environment_file_empty", source=source)])
+    return entries
 
 
 secret_file_option = click.option(
@@ -82,19 +93,17 @@ def passphrase_options(function: Callable[..., None]) -> Callable[..., None]:
     return of_file(asked(function))
 
 
-def derive_backup_key(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
-    """Derive a backup's encryption key from the user's passphrase. Return "" if there is no passphrase.
-
-    Raise Refused if no key can be derived.
-    """
+def read_passphrase(path: str | None, *, ask: bool, new: bool = False) -> str | None:
+    """Return the passphrase of a backup, or None if the user gives none. May raise Refused."""
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
-        value = read_secret("--passphrase-file", path)[0]
-    elif ask:
-        value = prompts.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new)
-    else:
-        return ""
-    return derive_key(value, form)
+        return read_secret("--passphrase-file", path)[0]
+    return prompts.prompt("Passphrase", "--passphrase-file", is_secret=True, twice=new) if ask else None
+
+
+def read_backup_key(backup: Backup, path: str | None, *, ask: bool) -> str:
+    """Return the key for the secrets of a backup, or "" if there is no passphrase. May raise Refused."""
+    return "" if backup.manifest.passphrase is None else key_for_restore(backup, read_passphrase(path, ask=ask))
 
 
 def read_secret_files(given: tuple[str, ...]) -> dict[str, str]:

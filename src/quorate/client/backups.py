@@ -29,6 +29,21 @@ def without_unused_entries(backup: Backup) -> bytes:
     return write_archive(manifest, lines)
 
 
+def key_for_restore(backup: Backup, passphrase: str | None) -> str:
+    """Return the key for the secrets of a backup, or "" without a passphrase. May raise Refused.
+
+    Up to 2.0.1, the byte order mark of a passphrase file became a part of the passphrase. Such backups must open, too.
+    """
+    from quorate.adapters.encryption import keyring_from_text
+    from quorate.control.backup.secrets import opens_backup
+
+    form = backup.manifest.passphrase
+    if form is None or passphrase is None:
+        return ""
+    key = derive_key(passphrase, form)
+    return key if opens_backup(backup, keyring_from_text(key)) else derive_key(f"\ufeff{passphrase}", form)
+
+
 def derive_key(passphrase: str, form: ScryptParameters) -> str:
     """Derive the key that encrypts the secrets of a backup. Raise Refused if the passphrase is unusable."""
     from quorate.adapters.encryption import derive_passphrase_key

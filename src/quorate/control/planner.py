@@ -25,6 +25,7 @@ from quorate.control.rules.nodes import FAULT_DOMAIN_RULES, NODE_RULES
 from quorate.control.rules.quorum import QUORUM_RULES
 from quorate.control.rules.resource_types import RESOURCE_TYPE_RULES
 from quorate.control.rules.resources import RESOURCE_RULES
+from quorate.control.rules.sizes import size_problems
 from quorate.core.membership.versions import functional_level_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.references import Target, followed_changes, referrers, target_of, targets_of
@@ -162,6 +163,7 @@ def _record_problems[S: Value](made: Plan, rules: Rules[S], before: S | None, af
     found = rules.name_problems(name_of(after)) if is_renamed and hasattr(after, "name") else []
     changed = changed_properties(before, after)
     found += parse_common_properties(kind.schema, changed, "common" if kind is RESOURCE else "properties")[1]
+    found += () if made.restores else size_problems(before, after)
     return [*found, *functional_level_problems(made.view, kind.noun, changed), *rules.validate(made, after)]
 
 

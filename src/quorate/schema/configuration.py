@@ -5,12 +5,16 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.model.base import Value
 from quorate.model.cluster.fault_domains import FaultDomainKind
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import DesiredState, Freshness
+
+MAX_CONFIGURATION_BYTES: Final = 4 << 20
 
 Settings = dict[str, PropertyValue]
 

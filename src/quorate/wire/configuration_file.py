@@ -1,7 +1,8 @@
 """Read and write YAML configuration files (decision 0191).
 
 Only maps, lists, strings, numbers, booleans and null are read. YAML 1.1's implicit types do not apply: `no` and `12:30`
-are strings. The parser constructs no Python objects from tags and does not recurse, so it is safe for untrusted files.
+are strings, and so is every number that would not keep its spelling, such as `1.10`. So the reader of a value can still
+get its text. The parser constructs no Python objects from tags and does not recurse, so it is safe for untrusted files.
 It records each value's line number for error messages.
 """
 
@@ -14,7 +15,9 @@ from typing import Any, Final
 from quorate.model.base import MutableState, Value, decode, encode
 from quorate.model.kinds import KINDS
 from quorate.model.problems import Problem, error, quote_name
-from quorate.schema.configuration import Configuration
+from quorate.model.text.amounts import format_size
+from quorate.model.text.scalars import guess_scalar
+from quorate.schema.configuration import MAX_CONFIGURATION_BYTES, Configuration
 
 MAX_NESTING_DEPTH: Final = 10
 """Maximum nesting depth of maps and lists. A valid configuration has at most 7."""
@@ -26,13 +29,8 @@ MAX_REPORTED_PROBLEMS: Final = 50
 TAB: Final = "\t"
 MAX_INLINE_LIST_CHARS: Final = 90
 
-_WORDS: Final[dict[str, object]] = {
-    **dict.fromkeys(("", "~", "null", "Null", "NULL"), None),
-    **dict.fromkeys(("true", "True", "TRUE"), True),
-    **dict.fromkeys(("false", "False", "FALSE"), False),
-}
-_INTEGER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
-_NUMBER: Final = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})\.[0-9]{1,18}([eE][-+]?[0-9]{1,2})?")
+_NO_BREAK_SPACE: Final = re.compile(r"(^ *+-?|:)\xa0", re.MULTILINE)
+_NULLS: Final = frozenset({"", "~", "null", "Null", "NULL"})
 
 
 class ParsedConfigurationFile(MutableState):
@@ -67,37 +65,44 @@ def parse_configuration_file(text: str) -> ParsedConfigurationFile:
     """Parse a configuration file, collecting as many problems as possible."""
     from yaml import CSafeLoader, MarkedYAMLError, YAMLError, parse  # type: ignore[import-untyped]
 
-    content = ParsedConfigurationFile()
-    reader = _Reader(content)
+    data, content = text.encode(), ParsedConfigurationFile()
+    if len(data) > MAX_CONFIGURATION_BYTES:
+        too_large = error("file_too_large", source="the file", maximum=format_size(MAX_CONFIGURATION_BYTES))
+        return ParsedConfigurationFile(problems=[too_large], is_whole=False)
+    reader = _Reader(content, text.splitlines())
     try:
-        for event in parse(text, CSafeLoader):
+        for event in parse(data, CSafeLoader):
             reader.take(event)
             if len(content.problems) >= MAX_REPORTED_PROBLEMS or reader.too_much:
                 content.is_whole = False
                 break
     except YAMLError as fault:
         mark = fault.problem_mark if isinstance(fault, MarkedYAMLError) else None
-        where = f"line {mark.line + 1}" if mark is not None else ""
+        line = mark.line if mark is not None else data.count(b"\n", 0, getattr(fault, "position", 0))
         why = fault.problem if isinstance(fault, MarkedYAMLError) else str(fault).splitlines()[0]
-        content.problems += _tab_indent_problems(text) or [error("file_not_yaml", where=where, problem=why)]
+        content.problems += _invisible_problems(text) or [error("file_not_yaml", where=f"line {line + 1}", problem=why)]
         content.is_whole = False
+    if not reader.has_map and not content.problems:
+        return ParsedConfigurationFile(problems=[error("file_empty")], is_whole=False)
     return content
 
 
-def _tab_indent_problems(text: str) -> list[Problem]:
+def _invisible_problems(text: str) -> list[Problem]:
+    """Name the tabs and no-break spaces that stand where YAML needs spaces, because an editor does not show them."""
+    if found := _NO_BREAK_SPACE.search(text):
+        return [error("file_has_no_break_space", where=f"line {text.count('\n', 0, found.end()) + 1}")]
     starts = enumerate((line[: len(line) - len(line.lstrip())] for line in text.splitlines()), 1)
     places = [f"line {number}, column {start.index(TAB) + 1}" for number, start in starts if TAB in start]
     return [error("file_has_tab", where=place) for place in places[:MAX_REPORTED_PROBLEMS]]
 
 
 class _Reader:
-    def __init__(self, content: ParsedConfigurationFile) -> None:
-        self._content = content
+    def __init__(self, content: ParsedConfigurationFile, source: list[str]) -> None:
+        self._content, self._source = content, source
         self._problems = content.problems
         self._open: list[_OpenContainer] = []
-        self._documents = 0
         self._values = 0
-        self.too_much = False
+        self.has_map = self.too_much = False
 
     def take(self, event: Any) -> None:  # noqa: ANN401 - the library has no types
         line = event.start_mark.line + 1
@@ -106,14 +111,11 @@ class _Reader:
                 error("file_feature_unsupported", where=f"line {line}", feature="anchors, aliases and tags")
             )
         match type(event).__name__:
-            case "DocumentStartEvent":
-                self._documents += 1
-                if self._documents == 2:
-                    self._problems.append(
-                        error("file_feature_unsupported", where=f"line {line}", feature="several documents in one file")
-                    )
             case "ScalarEvent":
-                self._add(event.value if event.style else _resolve_plain_scalar(event.value), event.value, line)
+                text = event.value
+                self._add(text if event.style else None if text in _NULLS else guess_scalar(text), text, line)
+                if self._folds_continuation(event):
+                    self._problems.append(error("file_continuation_folded", where=f"line {line}"))
             case "AliasEvent":
                 self._add(None, "", line)
             case "MappingStartEvent":
@@ -124,6 +126,14 @@ class _Reader:
                 self._open.pop()
             case _:
                 pass
+
+    def _folds_continuation(self, event: Any) -> bool:  # noqa: ANN401 - the library has no types
+        """Return True if YAML has made a space of the line break after a backslash. A shell would keep that space."""
+        if event.style == '"' or "\\ " not in event.value:  # in double quotes, YAML itself joins such lines
+            return False
+        written = "\n".join(self._source[event.start_mark.line : event.end_mark.line])
+        written = written.rstrip() if event.style in {"|", ">"} else f"{written}\n"
+        return bool(written.count("\\\n") > event.value.count("\\\n"))
 
     def _begin(self, items: dict[str, Any] | list[Any], line: int) -> None:
         if self._open and isinstance(inner := self._open[-1].items, dict) and isinstance(items, dict):
@@ -136,8 +146,12 @@ class _Reader:
 
     def _add(self, value: object, name: str | None, line: int) -> str:
         if not self._open:
-            if isinstance(value, dict) and self._documents == 1:
-                self._content.data = value
+            if value is not None and self.has_map:  # a last line `---` begins a document, but an empty one
+                self._problems.append(
+                    error("file_feature_unsupported", where=f"line {line}", feature="several documents in one file")
+                )
+            elif isinstance(value, dict):
+                self._content.data, self.has_map = value, True
             elif value is not None:
                 self._problems.append(error("file_not_a_map", where=f"line {line}"))
             return ""
@@ -169,14 +183,6 @@ class _Reader:
         return path
 
 
-def _resolve_plain_scalar(text: str) -> object:
-    if text in _WORDS:
-        return _WORDS[text]
-    if _INTEGER.fullmatch(text):
-        return int(text)
-    return float(text) if _NUMBER.fullmatch(text) else text
-
-
 def serialize_configuration(configuration: Configuration, comments: Iterable[str] = ()) -> str:
     """Serialize a configuration as YAML. The output is deterministic."""
     from yaml import CSafeDumper, dump
@@ -190,7 +196,7 @@ def serialize_configuration(configuration: Configuration, comments: Iterable[str
 
     Dumper.add_representer(list, write_list)
     plain = {name: _entries(name, value) for name, value in _without_defaults(configuration).items()}
-    text = dump(plain, Dumper=Dumper, sort_keys=False, allow_unicode=True, width=4096, default_flow_style=False)
+    text = dump(plain, Dumper=Dumper, sort_keys=False, allow_unicode=True, width=-1, default_flow_style=False)
     return "".join(f"# {line}\n" if line else "#\n" for line in comments) + (text if plain else "{}\n")
 
 

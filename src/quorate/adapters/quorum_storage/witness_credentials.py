@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Final, Literal
 
 from quorate.model.problems import Problem, Refused, error, suggest_name
+from quorate.runtime.saved_text import NotUtf8, read_saved_text
 
-_MAX_SIZE_BYTES: Final = 1 << 20
 _KEYS: Final = {
     "s3": ("access_key_id", "secret_access_key", "ca_file"),
     "azure": ("account_key", "sas_token", "ca_file"),
@@ -72,7 +72,8 @@ def _read_toml(path: Path) -> dict[str, dict[str, str]]:
                 raise Refused([error("light_credentials_not_a_file", where=str(path), file=path)])
             if problems := _access_problems(path, status):
                 raise Refused(problems)
-            content = os.read(descriptor, _MAX_SIZE_BYTES)
+            with os.fdopen(descriptor, "rb", closefd=False) as file:
+                return tomllib.loads(read_saved_text(file))
         finally:
             os.close(descriptor)
     except (FileNotFoundError, NotADirectoryError) as problem:
@@ -80,10 +81,9 @@ def _read_toml(path: Path) -> dict[str, dict[str, str]]:
     except OSError as problem:
         why = problem.strerror
         raise Refused([error("light_credentials_unreadable", where=str(path), file=path, problem=why)]) from problem
-    try:
-        return tomllib.loads(content.decode())
-    except UnicodeDecodeError:
-        raise Refused([error("light_credentials_not_utf8", where=str(path), file=path)]) from None
+    except NotUtf8 as problem:
+        place = f"line {problem.line} of {path}"
+        raise Refused([error("light_credentials_not_utf8", where=str(path), file=place)]) from None
     except (ValueError, RecursionError) as problem:  # tomllib raises these for huge numbers and deep nesting
         raise Refused([error("light_credentials_not_toml", where=str(path), file=path, problem=problem)]) from None
 
@@ -118,16 +118,17 @@ def _table_problems(path: Path, table: str, content: dict[str, str]) -> list[Pro
 
 def _certificates(path: Path, ca_file: Path) -> bytes:
     try:
-        content = ca_file.read_bytes()
-        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=content.decode("ascii"))
-    except (ssl.SSLError, ValueError) as problem:
+        with ca_file.open("rb") as file:
+            content = read_saved_text(file)
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=content)
+    except (ssl.SSLError, ValueError, TypeError) as problem:
         raise Refused([error("light_credentials_ca", where=str(path), ca_file=ca_file)]) from problem
     except OSError as problem:
         why = problem.strerror
         raise Refused(
             [error("light_credentials_ca_unreadable", where=str(path), ca_file=ca_file, problem=why)]
         ) from problem
-    return content
+    return content.encode()
 
 
 def _unknown(path: Path, name: str, key: str, known: tuple[str, ...]) -> Problem:

@@ -66,7 +66,7 @@ async def export_configuration_file(call: ApiCall[NoInput]) -> ConfigurationText
 
 async def compare_configuration_file(call: ApiCall[ConfigurationRequest]) -> ConfigurationDifference:
     """Return the differences between the cluster and a configuration file."""
-    wanted, content = read_configuration(call.body.text)
+    wanted, content = read_configuration(call.body.text, call.context.types)
     if content.problems:
         raise Refused(_with_line_numbers(content, content.problems))
     objects, problems = compare_configuration(
@@ -90,7 +90,9 @@ async def apply_configuration_file(call: ApiCall[ConfigurationRequest]) -> Chang
     if call.committed is not None:
         return await call.run_change(_use_once(Transaction((), (), call.committed.result)))
     context = call.context
-    wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
+    wanted, content = await context.workers["plans"].run(
+        read_configuration, call.body.text, pass_by_reference(context.types)
+    )
     violations = dict[str, Sequence[Problem]]()
     if not call.flag("ignore_agent"):
         view = freeze_context(context).view

@@ -70,10 +70,9 @@ class Administration[M: Mode](Subject[M]):
         from quorate.client import backups
 
         backup = backups.read_valid_backup(file)
-        form = backup.manifest.passphrase
         request = RestoreRequest(
             archive=backups.without_unused_entries(backup),
-            key="" if form is None or passphrase is None else backups.derive_key(passphrase, form),
+            key=backups.key_for_restore(backup, passphrase),
             preview=dry_run,
             confirmed=yes,
             force=force,

@@ -5,9 +5,10 @@ Without a passphrase, a backup contains only the names of secrets.
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Mapping
 
-from quorate.control.backup.restore_contents import BackupContents
+from quorate.control.backup.restore_contents import BackupContents, read_contents
 from quorate.control.execution.secret_values import (
     SecretHolder,
     command_to_set_secret,
@@ -21,6 +22,7 @@ from quorate.control.planner import with_specs
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import base
 from quorate.model import keys as store_keys
+from quorate.model.backup.archive import Backup
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.kinds import GROUP, RESOURCE, key_of, kind_of_key
@@ -69,6 +71,22 @@ def _saved[H: SecretHolder](
         made = without_secret_values(holder)
     missing += [describe_secret(made, name) for name, secret in made.secrets.items() if secret.missing]
     return made
+
+
+def opens_backup(backup: Backup, keys: SecretKeys) -> bool:
+    """Return True if the keys decrypt one of the secrets in a backup, or if it has no encrypted secrets."""
+    sealed = [
+        (secret, secret_associated_data(holder, name))
+        for holder in read_contents(backup, []).specs.values()
+        if isinstance(holder, SecretHolder)
+        for name, secret in holder.secrets.items()
+        if secret.key == PASSPHRASE_KEY_NAME
+    ]
+    for secret, place in sealed:
+        with contextlib.suppress(DecryptionError):
+            keys.open(secret, place)
+            return True
+    return not sealed
 
 
 def restore_secrets(

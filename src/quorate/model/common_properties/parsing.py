@@ -22,6 +22,7 @@ from quorate.model.resources.properties import (
     parse_property_value,
 )
 from quorate.model.resources.resource_type import UINT32_MAX
+from quorate.model.text.scalars import guess_scalar, parse_number, scalar_text
 
 _WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
 
@@ -115,6 +116,7 @@ def _as_value(definition: PropertyDefinition, field: Any) -> PropertyValue:  # n
 
 
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
+_BOOLEANS = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false", "no", "off", "0"), False)
 
 
 def value_from_text(definition: PropertyDefinition | None, text: str) -> PropertyValue:
@@ -122,7 +124,7 @@ def value_from_text(definition: PropertyDefinition | None, text: str) -> Propert
     if text == "":
         return None
     if definition is None:
-        return _guess(text)
+        return guess_scalar(text)
     match definition.kind:
         case PropertyKind.STRING:
             return text
@@ -133,17 +135,28 @@ def value_from_text(definition: PropertyDefinition | None, text: str) -> Propert
         case PropertyKind.NUMBER:
             return float(text) if _NUMBER.fullmatch(text) else text
         case PropertyKind.BOOLEAN:
-            folded = text.casefold()
-            return {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}.get(folded, text)
+            return _BOOLEANS.get(text.casefold(), text)
 
 
-def _guess(text: str) -> PropertyValue:
-    """Guess a value's data type from its text. Used if the property's definition is not available."""
-    if text in {"true", "false"}:
-        return text == "true"
-    if _NUMBER.fullmatch(text):
-        return float(text) if "." in text else int(text)
-    return text
+def value_from_file(definition: PropertyDefinition | None, value: PropertyValue) -> PropertyValue:
+    """Convert a value from a configuration file to the type of its property. An invalid one stays as it is.
+
+    The definition decides, and not how the value looks: `user: 1000` is a text, and `wait_for_ready: no` a boolean.
+    """
+    if definition is None or value is None:
+        return value
+    if isinstance(value, list):
+        return [scalar_text(item) for item in value] if definition.kind is PropertyKind.STRINGS else value
+    text = scalar_text(value)
+    match definition.kind:
+        case PropertyKind.STRING:
+            return text
+        case PropertyKind.STRINGS:
+            return [text] if text else []
+        case PropertyKind.INTEGER | PropertyKind.NUMBER:
+            return text if (number := parse_number(text)) is None else number
+        case PropertyKind.BOOLEAN:
+            return _BOOLEANS.get(text.casefold(), value)
 
 
 def split_list(text: str) -> list[str]:

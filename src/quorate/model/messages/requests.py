@@ -67,7 +67,7 @@ PROBLEMS: Final[Messages] = {
     "body_too_large": Message(
         "the body of the request is larger than {maximum} bytes",
         cause="The size limit protects the memory of the daemon. Each route of the API has its own limit.",
-        remedy="send less data in one request",
+        remedy="split the request; docs/reference/input.md lists the limits",
         status=413,
     ),
     "cannot_listen": Message(
@@ -117,7 +117,7 @@ PROBLEMS: Final[Messages] = {
     "field_ill_typed": Message(
         "{field}: {problem}",
         cause="The value of this field has another type than the route expects.",
-        remedy="correct the type of the value",
+        remedy="correct the value",
     ),
     "field_missing": Message(
         "the field {field} is missing",

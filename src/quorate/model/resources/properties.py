@@ -15,6 +15,7 @@ from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, error, quote_
 from quorate.model.resources.health_check import parse_health_check, parse_port_range
 from quorate.model.resources.path_use import PathUse
 from quorate.model.text.amounts import example_values_for_unit, format_amount, parse_amount
+from quorate.model.text.shell_words import join_continued_lines
 
 MAX_PARSED_VALUE_LENGTH: Final = 32_768
 """Maximum length of a value that is parsed. Environments are exempt: they are not parsed, and can hold certificates."""
@@ -149,10 +150,15 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
 
 
 def parse_property_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
-    """Parse a string such as `5s`, `2GiB` or `never` into a number. Return any other value unchanged."""
-    if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
+    """Parse a string such as `5s`, `2GiB` or `never` into a number. Return any other value unchanged.
+
+    The continued lines of a command are joined before it is stored, so that every reader splits it in the same way.
+    """
+    if not isinstance(value, str) or len(value) > MAX_PARSED_VALUE_LENGTH:
         return value
-    if len(value) > MAX_PARSED_VALUE_LENGTH:
+    if definition.form in {PropertyForm.COMMAND_LINE, PropertyForm.HEALTH_CHECK}:
+        return join_continued_lines(value)
+    if definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
         return value
     words = re.findall(r"[a-z]+|[0-9]", value.casefold())
     for number, name in definition.named_numbers:

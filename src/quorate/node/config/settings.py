@@ -19,6 +19,7 @@ import msgspec
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused, error, quote_name, suggest_name, warning
+from quorate.runtime.saved_text import read_saved_text
 
 
 class Settings(Value, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -96,7 +97,8 @@ SETTING_RANGES: Final = {
 def load(path: Path) -> Settings:
     """Read node.toml. If the file is missing, return the defaults. Raises Refused with all problems of the file."""
     try:
-        raw = tomllib.loads(path.read_text())
+        with path.open("rb") as file:
+            raw = tomllib.loads(read_saved_text(file))
     except FileNotFoundError, NotADirectoryError:
         return Settings()
     except OSError as problem:

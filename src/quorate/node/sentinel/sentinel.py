@@ -55,6 +55,7 @@ from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import RESTART_EXIT_STATUS
+from quorate.runtime.saved_text import read_saved_text
 from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
@@ -540,7 +541,10 @@ class Sentinel:
 
 
 def _read_options(file_paths: FilePaths) -> dict[str, object]:
-    return tomllib.loads(file_paths.settings.read_text()) if file_status.exists(file_paths.settings) else {}
+    if not file_status.exists(file_paths.settings):
+        return {}
+    with file_paths.settings.open("rb") as file:
+        return tomllib.loads(read_saved_text(file))
 
 
 def main() -> int:

@@ -14,10 +14,10 @@ import click
 
 from quorate.adapters.backup_files import check_backup_target, write_backup
 from quorate.adapters.encryption import new_scrypt_parameters
-from quorate.cli.secret_files import derive_backup_key, passphrase_options
+from quorate.cli.secret_files import passphrase_options, read_passphrase
 from quorate.cli.session import Session, print_problem, read_only_command, refuse_options, reject_empty
 from quorate.cli.terminal import echo, print_page
-from quorate.client.backups import read_valid_backup
+from quorate.client.backups import derive_key, read_valid_backup
 from quorate.model.backup.archive import BackupManifest, BackupRequest
 from quorate.model.problems import Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
@@ -88,8 +88,8 @@ def backup(
         refuse_options("with --check", "pass_phrase_file", "ask", "reason")
         _check(session, Path(checked))
     elif target is not None:
-        form = new_scrypt_parameters()
-        key = derive_backup_key(pass_phrase_file, form, ask=ask, new=True)
+        form, passphrase = new_scrypt_parameters(), read_passphrase(pass_phrase_file, ask=ask, new=True)
+        key = "" if passphrase is None else derive_key(passphrase, form)
         _write(session, target, BackupRequest(passphrase=form, key=key) if key else BackupRequest(), reason)
 
 

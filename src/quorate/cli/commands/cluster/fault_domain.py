@@ -6,6 +6,7 @@ from typing import cast
 
 import click
 
+from quorate.cli.input_files import read_text
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.session import Session, modifying_command, read_only_command, refuse_options, reject_empty
 from quorate.model.base import CorruptData, decode
@@ -103,11 +104,9 @@ def set_fault_domain(session: Session, /, name: str, from_file: bool, **fields: 
         session.finish(changed, "changed" if fields["parent"] is None else "moved")
     refuse_options("with --from-file", *fields)
     try:
-        with click.open_file(name, "rb") as opened:
-            given = decode(opened.read(), dict[str, object], name)  # the cluster rejects invalid fields
-    except (OSError, CorruptData) as problem:
-        why = problem.strerror if isinstance(problem, OSError) else problem
-        raise Refused([error("fault_domains_unreadable", file=name, problem=why)]) from problem
+        given = decode(read_text(name).encode(), dict[str, object], "its content")  # the cluster rejects invalid fields
+    except CorruptData as problem:
+        raise Refused([error("fault_domains_unreadable", file=name, problem=problem)]) from problem
     session.finish(session.change(ApiRequest(api.IMPORT_FAULT_DOMAINS, body=given)), "imported")
 
 

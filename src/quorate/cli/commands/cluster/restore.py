@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
-from quorate.cli.secret_files import derive_backup_key, passphrase_options
+from quorate.cli.secret_files import passphrase_options, read_backup_key
 from quorate.cli.session import Session, parse_pairs, print_problem, read_only_command, reject_empty
 from quorate.cli.terminal import echo
 from quorate.client.backups import read_valid_backup, without_unused_entries
@@ -103,10 +103,9 @@ def restore(
         given = decode(sys.stdin.buffer.read(), RestoreRequest, "standard input")
         return _print(session, session.call(api.RESTORE_BACKUP(body=given, reason=reason)))
     backup = read_valid_backup(file)
-    form = backup.manifest.passphrase
     request = RestoreRequest(
         archive=without_unused_entries(backup),
-        key=derive_backup_key(pass_phrase_file, form, ask=ask) if form is not None else "",
+        key=read_backup_key(backup, pass_phrase_file, ask=ask),
         preview=preview,
         confirmed=yes,
         force=force,

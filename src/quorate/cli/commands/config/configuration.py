@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from http import HTTPStatus
 
 import click
 
 from quorate.cli.completion import ObjectNameType
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.input_files import read_text
 from quorate.cli.property_commands import PropertyCommandGroup
-from quorate.cli.secret_files import read_secret, read_text
+from quorate.cli.secret_files import read_secret_entries
 from quorate.cli.session import (
     Session,
     ignore_agent_option,
@@ -24,13 +26,14 @@ from quorate.cli.session import (
     require_argument,
 )
 from quorate.cli.terminal import echo, echo_file_content, print_page
-from quorate.model.problems import Refused, error, quote_name, warning
+from quorate.model.messages.catalogue import http_status
+from quorate.model.problems import Refused, error, has_errors, quote_name, warning
 from quorate.model.text.formatting import pluralize
 from quorate.output.changed_objects import changed_object_sections
 from quorate.output.page import Page, Section
 from quorate.schema import api
 from quorate.schema.changes import RenameRequest
-from quorate.schema.configuration import ConfigurationRequest
+from quorate.schema.configuration import MAX_CONFIGURATION_BYTES, ConfigurationRequest
 from quorate.schema.fault_domains import FaultDomainChange
 
 LAZY_SUBCOMMANDS = {
@@ -127,7 +130,8 @@ def export(session: Session, managed_by: str, states: bool) -> None:
     multiple=True,
     metavar="OBJECT/NAME=FILE",
     help="Set the secret value NAME of a resource, fence device or alert receiver to the first line of FILE. `-`: "
-    "standard input. If NAME is a list, each line is one entry. A resource can be GROUP/RESOURCE.",
+    "standard input. If NAME is a list, each line is one entry; secret_environment is an environment file. "
+    "A resource can be GROUP/RESOURCE.",
 )
 @_prune_option
 @ignore_agent_option
@@ -145,7 +149,8 @@ def apply(session: Session, file: str, secrets: tuple[str, ...], prune: bool, ig
     Example:
       quorate apply -f cluster.yaml --dry-run
     """
-    request = ConfigurationRequest(text=read_text(file), secrets=_read_secrets(secrets), prune=prune)
+    text = read_text(file, MAX_CONFIGURATION_BYTES)
+    request = ConfigurationRequest(text=text, secrets=_read_secrets(secrets), prune=prune)
     changed = session.change(api.APPLY_CONFIGURATION(body=request, ignore_agent=ignore_agent))
     session.finish(changed, "the cluster is as in the file")
 
@@ -172,7 +177,7 @@ def diff(
 ) -> None:
     r"""Compare the cluster with a configuration file, or with its past.
 
-    For a file, the exit status is 0 if there are no differences, and 7 if there are some.
+    For a file, the exit status is 0 if there are no differences, 7 if there are some, and 2 if the file is invalid.
 
     With --history, give one revision to compare it with the current configuration, or two to compare them with each
     other. `quorate history list` shows the revisions. The ID of a change stands for the configuration just after it.
@@ -202,7 +207,7 @@ def _diff_history(session: Session, since: str, until: str, about: str) -> None:
 
 
 def _diff_file(session: Session, file: str, *, prune: bool) -> None:
-    request = ConfigurationRequest(text=read_text(file), prune=prune)
+    request = ConfigurationRequest(text=read_text(file, MAX_CONFIGURATION_BYTES), prune=prune)
     found = session.call(api.COMPARE_CONFIGURATION(body=request))
     if session.as_json:
         session.print_json(found)
@@ -212,7 +217,11 @@ def _diff_file(session: Session, file: str, *, prune: bool) -> None:
             print_problem(problem)
         if found.unmanaged_groups:
             echo(f"not in the file, and only --prune deletes them: group {', '.join(found.unmanaged_groups)}")
-        echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
+        if found.objects or not found.problems:
+            echo(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
+    # A conflict, such as an online group that the file deletes, is a difference. Any other problem is one of the file.
+    if has_errors(one for one in found.problems if http_status([one.code]) != HTTPStatus.CONFLICT):
+        sys.exit(ExitStatus.REFUSED)
     sys.exit(ExitStatus.DIFFERENT if found.objects or found.problems else ExitStatus.OK)
 
 
@@ -222,5 +231,5 @@ def _read_secrets(given: tuple[str, ...]) -> dict[str, dict[str, tuple[str, ...]
         holder, _, name = place.rpartition("/")
         if not holder or not name:
             raise Refused([error("pair_form", option="--secret-file", given=quote_name(f"{place}={file}"), form=form)])
-        found.setdefault(holder, {})[name] = tuple(read_secret("--secret-file", file))
+        found.setdefault(holder, {})[name] = tuple(read_secret_entries(name, file))
     return found

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import click
 
-from quorate.cli.secret_files import read_text
+from quorate.cli.input_files import read_text
 from quorate.cli.session import Session, local_command, print_problem
 from quorate.cli.terminal import echo_file_content
 from quorate.importers.keepalived import import_keepalived
 from quorate.importers.pacemaker import import_pacemaker
+from quorate.importers.report import MAX_IMPORT_BYTES
 from quorate.model.resources.resource_type import Manifest
 
 
@@ -30,7 +31,7 @@ def import_(session: Session, source: str, file: str) -> None:
       quorate config import pacemaker cib.xml
       quorate config import keepalived /etc/keepalived/keepalived.conf
     """
-    text = read_text(file)
+    text = read_text(file, MAX_IMPORT_BYTES)
     if source == "pacemaker":
         found = import_pacemaker(text.encode(), file, load_manifest_or_error)
     else:

@@ -10,6 +10,7 @@ from pathlib import Path
 import click
 
 from quorate.cli.exit_statuses import ExitStatus
+from quorate.cli.input_files import read_text
 from quorate.cli.property_commands import PropertyCommandGroup
 from quorate.cli.property_values import parse_properties, read_secret_properties
 from quorate.cli.secret_files import secret_file_option
@@ -97,15 +98,7 @@ def register_type(session: Session, file: str) -> None:
     path = Path(file)
     if path.suffix != ".py":
         raise Refused([error("type_file_name", file=quote_name(file))])
-    try:
-        with path.open("rb") as opened:
-            content = opened.read(MAX_TYPE_CODE_BYTES + 1)
-        if len(content) > MAX_TYPE_CODE_BYTES:
-            raise Refused([error("type_code_too_large", maximum=MAX_TYPE_CODE_BYTES >> 10)])
-        request = RegisterTypeRequest(code=content.decode())
-    except (OSError, UnicodeDecodeError) as problem:
-        why = problem.strerror if isinstance(problem, OSError) else "it is not a text in UTF-8"
-        raise Refused([error("file_not_readable", source=f"file {quote_name(file)}", problem=why)]) from problem
+    request = RegisterTypeRequest(code=read_text(file, MAX_TYPE_CODE_BYTES))
     if not session.preview:
         session.wait_s = session.timeout_s  # the next command usually needs the type
     session.finish(session.change(api.REGISTER_TYPE(path.stem, body=request)), "registered")

@@ -1,0 +1,18 @@
+"""What a shell does with a command before it splits it into words, and `shlex` does not."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+_ESCAPE: Final = re.compile(r"\\(?:(\r?\n)|.)", re.DOTALL)
+_QUOTED_OR_ESCAPE: Final = re.compile(r"""'[^']*+'?|"(?:[^"\\]|\\.)*+"?|\\(?:\r\n|.)""", re.DOTALL)
+
+
+def join_continued_lines(command: str) -> str:
+    """Remove each backslash at the end of a line, with its line break. Between single quotes, both stay."""
+
+    def join(found: re.Match[str]) -> str:
+        return found[0] if found[0][0] == "'" else _ESCAPE.sub(lambda escape: "" if escape[1] else escape[0], found[0])
+
+    return _QUOTED_OR_ESCAPE.sub(join, command)
