@@ -31,21 +31,17 @@ WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)
 WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
 
 
-@click.command(context_settings={"help_option_names": ("-h", "--help")})
-@click.option("--strict", is_flag=True, help="Fail if a test is skipped because this machine cannot run it.")
-@click.option("--soak", "in_soak", is_flag=True, help="Run the named parts of the soak, or all parts, and record them.")
-@click.option("--stale", is_flag=True, help="With --soak: run the parts whose paths changed since their pass.")
-@click.option("--list", "only_list", is_flag=True, help="With --soak: show the parts and their last runs. Run nothing.")
-@click.option("--seed", type=click.IntRange(0), metavar="N", help="With --soak: use this seed instead of a new one.")
+@click.command()
+@click.option("--strict", is_flag=True)
+@click.option("--soak", "in_soak", is_flag=True)
+@click.option("--stale", is_flag=True)
+@click.option("--list", "only_list", is_flag=True)
+@click.option("--seed", type=click.IntRange(0), metavar="N")
 @click.argument("names", metavar="[PATH... | --soak [PART]...]", nargs=-1)
 def main(
     *, strict: bool, in_soak: bool, stale: bool, only_list: bool, seed: int | None, names: tuple[str, ...]
 ) -> None:
-    """Run every check of the project, or only the tests in these files and directories. Install what they need.
-
-    The last line begins with `N passed, N failed`, and counts checks such as lint as tests. For a quick result, run
-    plain `pytest` instead.
-    """
+    """The help text is the header of `./test`, which shows it before anything is installed."""
     parts, record = soak.read_parts(ROOT), soak.read_record(ROOT)
     if not in_soak and (stale or only_list or seed is not None):
         raise click.UsageError("--stale, --list and --seed need --soak")
