@@ -99,6 +99,7 @@ nav:
       - reference/timings.md
       - reference/networks.md
       - reference/node-toml.md
+      - reference/input.md
       - reference/secrets.md
       - reference/paths.md
       - reference/processes-and-places.md
