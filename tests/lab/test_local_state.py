@@ -62,7 +62,6 @@ def test_web_servers_and_a_program_with_a_log_need_nothing_but_a_program_with_a_
 
     added = add_writer(lab, "keeper", "/srv/sales.db", "w+", "node1")
 
-    print(added.stdout, added.stderr)
     until("the data file is found", lambda: findings(lab), TIMEOUT_S)
     assert added.returncode == ("group_has_local_state" in added.stderr), "a slow program opens it after the command"
     assert list(findings(lab)) == ["group.keeper"]
@@ -87,7 +86,6 @@ def test_web_servers_and_a_program_with_a_log_need_nothing_but_a_program_with_a_
 )
 def test_database_on_the_own_disk_is_refused(lab: Lab, option: str, service: str, path: str) -> None:
     refused = quorate(lab, 1, "add", "db", option, service)
-    print(refused.stderr)
     assert (refused.returncode, f"disposable_paths={path}" in refused.stderr) == (2, True), refused.stderr
     assert "db" not in quorate_output(lab, 1, "group", "list")
     quorate_output(lab, 1, "add", "db", option, service, "--disk", "/dev/sdz", "--mount-point", path, "--dry-run")
@@ -101,13 +99,11 @@ def test_databases_from_before_the_check_wait_for_the_node_with_their_data(lab: 
     until("both are found", lambda: len(findings(lab)) == 2, TIMEOUT_S)
     assert "in /var/lib/mysql," in findings(lab)["group.sql"]
     assert "in /var/lib/redis," in findings(lab)["group.cache"]
-    print(quorate(lab, 1, "status").stdout, quorate(lab, 1, "explain", "sql").stdout)
 
     lab.power_off(3)
 
     until("node3 is down", lambda: node_states(lab).get("node3") == "down", TIMEOUT_S)
     assert "node1 does not have the data of resource server" in quorate(lab, 1, "explain", "sql").stdout
-    print(quorate(lab, 1, "status").stdout, quorate(lab, 1, "explain", "sql").stdout)
     quorate_output(lab, 1, "resource", "set", "cache/server", "disposable_paths=/var/lib/redis")
     until("Redis runs elsewhere", lambda: state(lab, "cache") in {("online", "node1"), ("online", "node2")}, TIMEOUT_S)
     assert state(lab, "sql")[1] == "node3"
