@@ -242,7 +242,9 @@ class Container(SandboxedService):
         """Return the volumes of the container. Podman would give it an empty one for each `VOLUME` at each start."""
         unmapped = unmapped_image_volumes(image_volumes, settings.volumes, settings.options)
         kept = [one for one in unmapped if not is_transient(one) and not is_within(one, self.context.disposable_paths)]
-        if kept != unmapped or any(not one.source for one in mapped_volumes((), settings.options)):
+        if kept != unmapped or any(
+            not (one.source or one.is_in_memory) for one in mapped_volumes((), settings.options)
+        ):
             # `--replace` would leave the anonymous volumes of a killed container behind.
             await self._podman(*_REMOVE, "0", self._name)
         return [*settings.volumes, *(f"{kept_volume_name(self._name, one)}:{one}" for one in kept)]

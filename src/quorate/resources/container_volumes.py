@@ -22,6 +22,7 @@ class Volume(NamedTuple):
     source: str
     target: str
     is_writable: bool = True
+    is_in_memory: bool = False
 
 
 def _options(options: str) -> Iterator[tuple[str, str]]:
@@ -39,7 +40,9 @@ def _parse_mount(text: str) -> Volume:
     fields = dict(part.partition("=")[::2] for part in text.split(","))
     source = fields.get("source") or fields.get("src", "") if fields.get("type") in {"bind", "volume"} else ""
     target = fields.get("destination") or fields.get("target") or fields.get("dst", "")
-    return Volume(source, target, fields.get("ro", fields.get("readonly", "false")) == "false")
+    return Volume(
+        source, target, fields.get("ro", fields.get("readonly", "false")) == "false", fields.get("type") == "tmpfs"
+    )
 
 
 def mapped_volumes(volumes: Iterable[str], options: str) -> list[Volume]:
@@ -51,7 +54,7 @@ def mapped_volumes(volumes: Iterable[str], options: str) -> list[Volume]:
         elif name == "--mount":
             found.append(_parse_mount(value))
         elif name == "--tmpfs":
-            found.append(Volume("", value.partition(":")[0]))
+            found.append(Volume("", value.partition(":")[0], is_in_memory=True))
     return found
 
 
