@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator
 
 import pytest
+from kit_cases import IMAGE
 from promises import check_nothing_lost
 from real_nodes.made_labs import node_states, quorate, quorate_output, shown, voters_up, with_systemd
 from real_nodes.under_watch import until
@@ -17,7 +18,7 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.needs("systemd", "nginx", "haproxy", "apache", "mariadb", "redis", "curl"),
+    pytest.mark.needs("systemd", "nginx", "haproxy", "apache", "mariadb", "redis", "ocf", "podman", "curl"),
 ]
 
 TIMEOUT_S = 120.0
@@ -72,6 +73,23 @@ def test_web_servers_and_a_program_with_a_log_need_nothing_but_a_program_with_a_
         quorate_output(lab, 1, "group", "move", group, "--to", "node2", "--wait")
     assert not findings(lab)
     for group in ("keeper", "logger", "nginx", "haproxy", "apache2"):
+        quorate_output(lab, 1, "remove", group, "--yes")
+
+
+def test_container_needs_nothing_for_a_volume_that_it_reads_but_stays_with_a_file_in_its_own_layer(lab: Lab) -> None:
+    for number in (1, 2, 3):  # these machines have only cgroup v2
+        image = IMAGE.replace("cp /bin/busybox", "cp /bin/busybox /run/image/bin/sh; cp /bin/busybox")
+        run(lab, number, f"{image}; rm /etc/containers/containers.conf; mkdir /srv/www; echo 1 >/srv/www/page")
+    add = ("--container", "localhost/box:1", "stop_grace_s=0", "--preferred", "node1")
+    assert "disposable_paths=/srv/www" in quorate(lab, 1, "add", "box", *add, "volumes=/srv/www:/www").stderr
+    quorate_output(lab, 1, "add", "reader", *add, "volumes=/srv/www:/www:ro", "command=/bin/sleep 9999")
+    quorate(lab, 1, "add", "box", *add, "command=/bin/sh -c 'echo 1 >/sales.db; exec 3<>/sales.db; sleep 9999'")
+
+    until("the data file is found", lambda: findings(lab), TIMEOUT_S)
+
+    assert list(findings(lab)) == ["group.box"]
+    assert "/sales.db (in the container)" in findings(lab)["group.box"]
+    for group in ("box", "reader"):
         quorate_output(lab, 1, "remove", group, "--yes")
 
 

@@ -180,10 +180,11 @@ class ApiCall[InputT: Value](LocalValue):
                 await handler(replace(self, query={**self.query, "preview": "true"}))
             raise
 
-    def _write_check(self) -> WriteCheck:
+    def write_check(self, override: str | None = "--ignore-agent") -> WriteCheck:
+        """Return the rules that ask the machines about a change. `override` is the option that skips some of them."""
         checks: list[WriteCheck] = [LocalStateCheck(self.context, self.query_node)]
         if not self.flag("ignore_agent"):
-            checks.insert(0, PrerequisiteCheck(self.context, self.query_node, override="--ignore-agent"))
+            checks.insert(0, PrerequisiteCheck(self.context, self.query_node, override))
 
         async def verify(writes: Sequence[Write]) -> None:
             for check in checks:
@@ -203,7 +204,7 @@ class ApiCall[InputT: Value](LocalValue):
         began_s = context.wall_time_s()
         change_context = self.change_context()
         committed, change_id = self.committed, self.query.get("change_id", "")
-        verify = self._write_check()
+        verify = self.write_check()
         begun = committed or await commit_command(context, command, change_context, verify)
         if change_id and committed is None and (begun.existed or not begun.result.changed):
             committed = await find_committed_change(context, change_id, self.author)
