@@ -37,3 +37,14 @@ async def test_server_starts_with_the_saved_settings_instead_of_the_refused_ones
     file.write_text(json.dumps({"working": as_saved(working), "refused": as_saved(refused), "problem": "refused"}))
     reconfigurer = Reconfigurer(_Directories(), SimpleNamespace(start_result=""), None, lambda: file)
     assert (await reconfigurer.before_start(refused), reconfigurer.problem) == (working, "refused")
+
+
+@pytest.mark.slow
+async def test_server_starts_with_the_settings_that_a_release_has_saved(full_release):
+    saved = full_release.read["files"]["postgresql/refused.own"]
+    defaults = {one.name: one.default for one in Postgresql.manifest.properties}
+    working, refused = (msgspec.convert(defaults | saved[name], Settings) for name in ("working", "refused"))
+    assert (working.stop_timeout_ms, refused.stop_timeout_ms) == (7000, 8000)
+    file = full_release.directory / "postgresql/refused.own"
+    reconfigurer = Reconfigurer(_Directories(), SimpleNamespace(start_result=""), None, lambda: file)
+    assert await reconfigurer.before_start(refused) == working

@@ -62,7 +62,7 @@ IN_STORE = {
     "cluster-certificate": "ClusterCertificate",
     "checkpoint/*": "CheckpointState",
     "replication/*": "ReplicationRecord",
-    "local-state/*": "LocalState",
+    "local-state/*": "local_state.LocalState",
     "group-data/*": "GroupData",
     "stored-values/*": "GroupData",
     "disk-claims": "DiskClaims",
@@ -91,6 +91,7 @@ IN_FILES = {
     "var/lib/quorate/started/*": "StartMarker StartNote",
     "var/lib/quorate/replicas/*.json": "SavedReplicaState replica.Remembered",
 }
+"""The files of a node."""
 ELSEWHERE = {
     "node.toml": "config.settings.Settings",
     "an entry of servers.json": "WatchedServer unmanaged_servers.Watch",
@@ -112,6 +113,20 @@ ELSEWHERE = {
     "the origin of a data directory": "DataOrigin other_data.Origin",
     "the settings with which PostgreSQL started": "reconfiguration._SavedState changes._Note",
 }
+BESIDE_DATA = {
+    "*/pki/key_progress.json": "fact/*/keys",
+    "postgresql/*/quorate.adopted": "the origin of a data directory",
+    "postgresql/*.own": "the settings with which PostgreSQL started",
+    "postgresql/repository/*/quorate.writer": "the writer of a repository",
+    "light-witness/*/record": "the record of a light witness",
+    "light-witness/light-witness.json": "var/lib/quorate/light-witness.json",
+    "quorum-storage/quorum.json": "var/lib/quorate/quorum.json",
+    "replicated-disk/pair": "the pair of a replicated disk",
+    "replicated-disk/*.own": "the state of a replicated disk",
+}
+"""The other files in a frozen archive, each with the place that has its record."""
+IN_VALUES = {"postgresql-backups": "the backups of PostgreSQL", "job-runs/*": "the runs of a job"}
+"""The values that types store in the cluster database, each with the place that has its record."""
 PLACES = IN_STORE | IN_FILES | ELSEWHERE
 
 

@@ -12,13 +12,17 @@ REQUIRED = "required"
 BUILT_IN_TYPES = getattr(resources, "BUILT_IN_TYPES", None) or resources.BUILT_IN
 
 
+def stored_names(type_name, values):
+    translate = find("with_stored_names")
+    return translate(type_name, values) if translate else values
+
+
 def shapes():
     """Return, for each stored field and each property of a built-in type, its default and then what it can hold."""
     found = {}
     for place in PLACES:
         if kind := record_class(place):
             _describe(inspect.type_info(kind), f"{place}: ", found, ())
-    stored_names = find("with_stored_names") or (lambda _, values: values)
     for name in (*BUILT_IN_TYPES, "systemd:any"):
         for stored, one in stored_names(
             name, {one.name: one for one in resources.find_manifest(name).properties}
