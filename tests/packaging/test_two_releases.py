@@ -33,8 +33,8 @@ pytestmark = [
     pytest.mark.needs("systemd", "git", "postgresql", "pgbackrest", "redis", "procps"),
 ]
 
-RELEASES = {"1.1.0": "8fb6b0e4908fc69b23ebedf5acd2600c5b441a2b"}
-"""The commits of earlier releases. Their packages get the Python and the etcd of the distribution."""
+RELEASES = {"2.0.1": "c542e138cc3905cc435bc65f58e13d8ad951f3be"}
+"""The commits of earlier releases. Their packages get the Python and the etcd of this machine."""
 DATA_DIRECTORY = "/var/lib/postgresql/chosen"
 PREVIOUS, NEWER = "0.1", "0.2"
 TIMEOUT_S = 120.0
@@ -102,11 +102,14 @@ def test_each_property_that_the_previous_release_lacks_needs_a_higher_level(rele
     assert [one for one in new if PROPERTY_FUNCTIONAL_LEVELS.get(one, 0) <= MIN_COMPATIBLE_RELEASE] == []
 
 
-def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path: Path, newer: Path) -> None:
-    with cluster_of(package_of("1.1.0", tmp_path)) as lab:
+@pytest.mark.parametrize("release", RELEASES)
+def test_two_releases_work_together_until_every_node_uses_the_newer_one(
+    release: str, tmp_path: Path, newer: Path
+) -> None:
+    with cluster_of(package_of(release, tmp_path)) as lab:
         execute(lab, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(lab, 1, "quorate group start app --wait")
-        feature = "quorate cluster maintenance --keep-running --reason switch"
+        feature = "quorate resource set app/sleeper disposable_paths=/var/cache/app"
         for number in (3, 2, 1):
             install(lab, number, newer)
             execute(lab, 1, f"quorate group move app --to node{number} --wait")
@@ -114,8 +117,7 @@ def test_two_releases_work_together_until_every_node_uses_the_newer_one(tmp_path
             execute(lab, number, "quorate node upgrade --wait")
             assert execute(lab, number, "pgrep -x sleep") == program, "the program runs on"
             assert versions(lab, number)[f"node{number}"] == NEWER
-            assert "upgrade-level" in execute(lab, number, f"! {feature} 2>&1"), "1.1 would take its groups over"
-            assert "upgrade-level" in execute(lab, number, "! quorate resource set app/sleeper ignored_ports=22 2>&1")
+            assert "upgrade-level" in execute(lab, number, f"! {feature}"), "an older node would drop the property"
             until("the old host is reported", partial(has_old_hosts, lab), TIMEOUT_S)
             for asked in (1, 3):
                 move_to_each(lab, asked)
@@ -172,7 +174,7 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
             (
                 f"add db --preferred node1 --postgresql --address {TEST_VIRTUAL_IP}/24 'access=host all all all trust' "
                 f"backup_options=repo1-path={SHARED_MOUNT_POINT}/backups,compress-type=lz4,repo1-bundle=y "
-                f"data_folder={DATA_DIRECTORY}"
+                f"data_directory={DATA_DIRECTORY}"
             ),
             "group create cache --preferred node1",
             (
@@ -208,7 +210,8 @@ def test_databases_keep_their_rows_and_their_backups_through_the_upgrade(
                     execute(lab, target, f"quorate resource set db/server stop_timeout_ms={60_000 + target}")
                 assert execute(lab, 3, "pidof redis-server") == redis
             sql(lab, f"INSERT INTO written VALUES ({number})")
-        execute(lab, 1, "quorate cluster upgrade-level && quorate resource set db/server verify_schedule=@yearly")
+        execute(lab, 1, "quorate cluster upgrade-level")
+        execute(lab, 1, "quorate resource set db/server verify_schedule=@yearly")
         until_verified(lab)
         for number in (1, 3):
             execute(lab, 2, f"quorate node restart node{number} --wait")
