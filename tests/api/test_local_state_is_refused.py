@@ -65,3 +65,11 @@ def test_change_is_refused_only_for_the_state_that_it_adds(line, tmp_path):
     line("resource", "set", "mail/server", "stop_grace_s=5")
     other = definition(tmp_path, "other", "/srv/other.img")
     assert "/srv/other.img" in line("resource", "set", "mail/server", f"definition={other}", status=2)
+
+
+def test_revert_does_not_bring_such_a_service_back(line, nodes, tmp_path):
+    line("add", "mail", "--vm", str(definition(tmp_path, "local", DISK)), "--no-start", "disposable_paths=/")
+    line("resource", "set", "mail/server", "disposable_paths=")
+    line("resource", "delete", "mail/server")
+    deletion = nodes.worlds[0].view.last_specified.revision
+    assert "local_state_refused" in line("history", "revert", str(deletion), status=2)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from quorate.adapters.encryption import keyring_from_text
 from quorate.api.call import ApiCall, to_response
-from quorate.api.node_prerequisites import PrerequisiteCheck
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring
 from quorate.control.execution.executor import execute
@@ -59,7 +58,7 @@ async def revert_change(call: ApiCall[RevertRequest]) -> ChangeResponse:
     if call.committed is not None:
         done = call.committed.result
     else:
-        verify = PrerequisiteCheck(call.context, call.query_node)
+        verify = call.write_check(override=None)
         done = await reverting.revert_change(
             call.context, call.name, call.change_context(), force=call.body.force, verify=verify
         )
