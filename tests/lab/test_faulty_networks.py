@@ -185,6 +185,8 @@ def test_group_with_a_duplicate_address_does_not_take_the_clients_when_it_moves(
         began_s = boot_time_s()
         add = ("add", "twin", "--address", f"{VIRTUAL_IP}/24", "--possible-owner", owners)
         assert "[value_taken" in quorate(cluster.lab, 1, *add).stderr
+        outside = quorate(cluster.lab, 1, "resource", "set", "web/address", "address=10.77.8.82")
+        assert "[address_on_no_node" in outside.stderr
         # web keeps its address until it restarts. So the configuration shows no conflict.
         cluster.scenario.cli(1, "resource", "set", "web/address", "address=10.77.9.177")
         try:

@@ -194,6 +194,11 @@ PROBLEMS: Final[Messages] = {
         "this site: quorate cluster start --without-other-sites",
         status=503,
     ),
+    "site_option_not_alone": Message(
+        "--without-other-sites cannot be combined with --force-quorum, --without or --cluster",
+        cause="It only ends the wait for a silent site. The other options force quorum.",
+        remedy="use only --without-other-sites if the nodes that run have a majority",
+    ),
     "site_wait_not_ended": Message(
         "{file} cannot be written: {problem}",
         cause="The command leaves this file for the node that runs on this machine.",

@@ -74,7 +74,7 @@ def start(
 
     if without_other_sites:
         if force_quorum or without or confirmed:
-            raise click.UsageError("--without-other-sites takes no other option: it does not force quorum")
+            raise Refused([error("site_option_not_alone")])
         return _stop_waiting_for_sites(session)
     if not force_quorum:
         raise Refused([error("force_quorum_missing")])
