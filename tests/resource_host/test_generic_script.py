@@ -105,6 +105,13 @@ def test_daemon_of_a_script_runs_until_the_resource_is_taken_offline(host: HostU
 
 
 @pytest.mark.root
+def test_script_gets_its_secret_environment_and_the_log_masks_it(host: HostUnderTest, tmp_path: Path) -> None:
+    service = host.connect()
+    bring_online(service, service_of(tmp_path, secret_environment=["WORD=hush"]))
+    assert "started with ***" in [report.text for report in service.seen if isinstance(report, LogRecord)]
+
+
+@pytest.mark.root
 @pytest.mark.parametrize("sandbox_too", [False, True])
 def test_script_whose_daemon_was_killed_fails_immediately_and_starts_again(
     host: HostUnderTest, tmp_path: Path, *, sandbox_too: bool

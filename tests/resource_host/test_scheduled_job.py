@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 from datetime import UTC, datetime
+from pathlib import Path
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -14,6 +15,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.resources.job_runs import MAX_STORED_RUNS, JobRun, JobRuns, job_runs_key
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
+from quorate.resources import job_schedule, scheduled_job
 from quorate.resources.job_schedule import MAX_RUN_ATTEMPTS, NextRun, next_run, schedule_problem
 from quorate.resources.scheduled_job import MANIFEST, ScheduledJob
 from quorate.sdk.facilities import ProgramEnd
@@ -231,6 +233,38 @@ def test_job_runs_once_when_summer_time_begins_or_ends(
 def test_job_runs_once_a_day_although_its_next_owner_has_another_time_zone() -> None:
     readings = hours(BERLIN, "2027-07-01T00:00", 1) + hours("UTC", "2027-07-01T01:00", 26)
     assert runs_of("30 2 * * *", readings) == ["01 02:30 CEST", "02 02:30 UTC"]
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [(("node1", "Asia/Tokyo"), ("node2", "UTC")), (("node1", "UTC"), ("node1", "Asia/Tokyo"))],
+    ids=["failover", "the first owner gets another zone"],
+)
+async def test_job_follows_the_time_zone_of_its_first_owner(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, first: tuple[str, str], second: tuple[str, str]
+) -> None:
+    made, link = context(schedule="0 11 * * *"), tmp_path / "localtime"  # 11:00 in Tokyo is 02:00 UTC
+    monkeypatch.setattr(job_schedule, "LOCALTIME_PATH", link)
+    for (node, zone), now_s in ((first, MIDNIGHT_S), (second, AT_TWO_S + 1)):
+        monkeypatch.setattr(scheduled_job, "_now_s", lambda now_s=now_s: now_s)
+        link.unlink(missing_ok=True)
+        link.symlink_to(f"/usr/share/zoneinfo/{zone}")
+        made.node, job = node, ScheduledJob(made)
+        await job.online()
+        await pass_time(1)
+        await job.terminate()
+    assert [one.due_s for one in recorded(made)] == [AT_TWO_S]
+
+
+@pytest.mark.slow
+async def test_program_of_a_job_gets_its_secret_environment() -> None:
+    properties = resolve_properties(MANIFEST, {"schedule": "* * * * * *", "command_line": "/bin/job", "user": "root"})
+    made = MemoryContext({**properties, "environment": ["A=1"]}, World(), {"secret_environment": ["PGPASSWORD=a=b"]})
+    job = ScheduledJob(made)
+    await job.online()
+    await started(made)
+    await job.terminate()
+    assert made.processes.started[0].program.environment == {"A": "1", "PGPASSWORD": "a=b"}
 
 
 @pytest.mark.parametrize("schedule", ["30 2 * * *", "*/5 * * * *"])

@@ -19,6 +19,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.environment import program_environment
 from quorate.resources.program_checks import check_file, check_program
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.shared_properties import (
@@ -222,12 +223,10 @@ class GenericApplication(ResourceType):
         await self.terminate()
         settings = self.read_settings(Settings)
         self._stopping, self._limits_reached = False, ""
-        secret = await self.context.secret("secret_environment")
-        secrets = secret if isinstance(secret, list) else []
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
             working_folder=settings.working_directory,
-            environment=dict(str(entry).split("=", 1) for entry in (*settings.environment, *secrets)),
+            environment=await program_environment(self.context, settings.environment),
             user=settings.user,
             log_path=settings.log,
             log_limit_bytes=settings.log_limit_bytes,

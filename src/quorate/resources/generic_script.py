@@ -18,10 +18,11 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
+from quorate.resources.environment import program_environment
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
 from quorate.resources.sandboxed_service import SandboxedService
-from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property
+from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, SECRET_ENVIRONMENT_PROPERTY, duration_property
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -65,6 +66,7 @@ MANIFEST: Final = Manifest(
             words="user that runs the script",
         ),
         ENVIRONMENT_PROPERTY,
+        SECRET_ENVIRONMENT_PROPERTY,
         _timeout_property("start", 60_000),
         _timeout_property("stop", 60_000),
         _timeout_property("status", 10_000),
@@ -88,6 +90,8 @@ class GenericScript(SandboxedService):
 
     manifest: ClassVar[Manifest] = MANIFEST
     sees_machine = True
+    _environment: dict[str, str]
+    """Read at the start, because a health check must not need the daemon, which decrypts secrets."""
     _stopped = False
     """True if the last call was a `stop` that succeeded."""
 
@@ -102,6 +106,7 @@ class GenericScript(SandboxedService):
         """Call the script with `start`, and check with `status` that the service runs."""
         await self.terminate()
         settings = self.read_settings(Settings)
+        self._environment = await program_environment(self.context, settings.environment)
         await self._open_sandbox()
         assert self._sandbox is not None
         try:
@@ -167,7 +172,7 @@ class GenericScript(SandboxedService):
         settings = self.read_settings(Settings)
         program = Program(
             arguments=(settings.script, action),
-            environment=dict(entry.split("=", 1) for entry in settings.environment),
+            environment=self._environment,
             user=settings.user,
         )
         doing = f"calling {settings.script} {action}"

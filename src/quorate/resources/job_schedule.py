@@ -71,6 +71,14 @@ def read_time_zone(name: str) -> tzinfo:
         return UTC
 
 
+def local_zone_name() -> str:
+    """Return the name of this node's time zone; "" if /etc/localtime is a copy, which has no name."""
+    try:
+        return str(LOCALTIME_PATH.readlink()).partition("zoneinfo/")[2]
+    except OSError as problem:
+        return "UTC" if isinstance(problem, FileNotFoundError) else ""
+
+
 def history_cutoff_s(history: JobRuns) -> float:
     """Return the Unix time at which a job's run history begins. Runs due before then are never started."""
     return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_STORED_RUNS else 0.0)

@@ -21,10 +21,23 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_time_zone, schedule_problem
+from quorate.resources.environment import program_environment
+from quorate.resources.job_schedule import (
+    NextRun,
+    history_cutoff_s,
+    local_zone_name,
+    next_run,
+    read_time_zone,
+    schedule_problem,
+)
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
-from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, duration_property, number_property
+from quorate.resources.shared_properties import (
+    ENVIRONMENT_PROPERTY,
+    SECRET_ENVIRONMENT_PROPERTY,
+    duration_property,
+    number_property,
+)
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import FacilityError, Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
@@ -88,9 +101,10 @@ MANIFEST: Final = Manifest(
             same_on_all_nodes=True,
             kind=PropertyKind.STRING,
             default="",
-            words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the node",
+            words="time zone of the schedule, such as Europe/Berlin; empty: time zone of the first owner",
         ),
         ENVIRONMENT_PROPERTY,
+        SECRET_ENVIRONMENT_PROPERTY,
         duration_property(
             "finish_timeout_ms",
             "how long a run may continue when the resource stops; then the program is asked to stop",
@@ -125,6 +139,7 @@ class ScheduledJob(ResourceType):
     _scheduler: asyncio.Task[None] | None = None
     _program: RunningProgram | None = None
     _stopping = False
+    _environment: dict[str, str]
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
@@ -139,7 +154,7 @@ class ScheduledJob(ResourceType):
         settings = self.read_settings(Settings)
         if problem := schedule_problem(settings.schedule, settings.time_zone):
             raise CannotComeOnlineAnywhere(problem)
-        self._stopping = False
+        self._stopping, self._environment = False, await program_environment(self.context, settings.environment)
         self._scheduler = start_task(self._run_scheduler(settings), "schedule")  # `is_alive` notices its exit
 
     @override
@@ -174,6 +189,7 @@ class ScheduledJob(ResourceType):
     async def _run_scheduler(self, settings: Settings) -> None:
         history, was_behind = await self._load_history(settings), False
         while not self._stopping:
+            history = await self._record_time_zone(history)
             now_s, cutoff_s = _now_s(), history_cutoff_s(history)
             is_behind = now_s < cutoff_s - MAX_BACKWARD_CLOCK_STEP_S
             if is_behind and not was_behind:
@@ -183,7 +199,7 @@ class ScheduledJob(ResourceType):
             was_behind = is_behind
             found = next_run(
                 settings.schedule,
-                read_time_zone(settings.time_zone),
+                read_time_zone(settings.time_zone or _first_owner_zone(history)),
                 history,
                 now_s,
                 repeats=settings.after_failure == "repeat",
@@ -203,7 +219,7 @@ class ScheduledJob(ResourceType):
         await self._save_history(begun)  # from now on, no other node starts this run
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
-            environment=dict(entry.split("=", 1) for entry in settings.environment),
+            environment=self._environment,
             user=settings.user,
         )
         try:
@@ -243,6 +259,15 @@ class ScheduledJob(ResourceType):
                 await self._save_history(history)
             return history
 
+    async def _record_time_zone(self, history: JobRuns) -> JobRuns:
+        """Record the time zone of the first owner. An owner that used another one could skip a run."""
+        if history.time_zone or history.first_owner not in {"", self.context.node}:
+            return history
+        wanted = replace(history, first_owner=self.context.node, first_owner_zone=local_zone_name())
+        if wanted != history:
+            await self._save_history(wanted)
+        return wanted
+
     async def _save_history(self, runs: JobRuns) -> None:
         while True:
             try:
@@ -255,6 +280,11 @@ class ScheduledJob(ResourceType):
     async def _wait_for_store(self, problem: NotStored) -> None:
         self.context.log(f"the job waits for the cluster database: {problem}", level="warning")
         await asyncio.sleep(STORE_RETRY_INTERVAL_S)
+
+
+def _first_owner_zone(history: JobRuns) -> str:
+    """Return the name of the first owner's time zone, or "" if this node does not know it."""
+    return "" if schedule_problem("@daily", history.first_owner_zone) else history.first_owner_zone
 
 
 def _clock_behind_message(cutoff_s: float) -> str:

@@ -11,8 +11,10 @@ from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import Problem, error
 
 PROPERTY_FUNCTIONAL_LEVELS: Final[dict[tuple[str, str], int]] = {
+    ("generic_script", "secret_environment"): 6,
     ("resource", "disposable_data"): 6,
     ("resource", "disposable_paths"): 6,
+    ("scheduled_job", "secret_environment"): 6,
 }
 """The level that a property needs, by kind or type and name. It lists what the oldest compatible release lacks."""
 

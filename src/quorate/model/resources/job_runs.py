@@ -40,6 +40,10 @@ class JobRuns(Value, frozen=True, kw_only=True):
     """When the job first came online with this schedule. Earlier scheduled times do not count."""
     schedule: str = ""
     time_zone: str = ""
+    first_owner: str = ""
+    """The node whose time zone applies while `time_zone` is empty."""
+    first_owner_zone: str = ""
+    """The name of this node's time zone. Empty if it has none."""
     runs: tuple[JobRun, ...] = ()
 
 
