@@ -220,6 +220,21 @@ def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_ext4_accepts_no_write_after_it_has_found_corruption(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    point = tmp_path / "data"
+    commands = "mkdir damaged\nclri damaged\n"
+    subprocess.run(("debugfs", "-w", "-f", "-", disk[0]), input=commands, text=True, check=True, capture_output=True)
+    bring_online(service, opened(disk, point, options="noatime"))
+    with pytest.raises(OSError, match=r"Structure needs cleaning|Bad message"):
+        (point / "damaged").stat()
+    with pytest.raises(OSError, match="Read-only file system"):
+        (point / "new").write_text("a")
+    service.state(ReportedState.FAILED)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_process_that_has_the_number_of_a_previous_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
     mount("--mkdir", disk[0], tmp_path / "data")
     with writer(tmp_path / "data") as program, writer(tmp_path) as other:

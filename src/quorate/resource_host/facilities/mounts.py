@@ -146,7 +146,9 @@ class MountManager(Mounts):
         if here is None:
             return f"{device} is not mounted on {point}"
         if here.options >= {"rw", "ro"}:  # the mount is read-write, but its superblock has become read-only
-            return f"the kernel has made {point} read-only, because {device} has reported errors"
+            return (
+                f"the kernel has made {point} read-only, because {device} has reported errors or is corrupt; see dmesg"
+            )
         if file_systems.has_file_system_failed(here):
             return f"the kernel has shut down {point}, probably because {device} has reported errors; see dmesg"
         return ""
@@ -177,7 +179,9 @@ class MountManager(Mounts):
             raise MountFailed(f"{point} cannot be the mount point: {problem.strerror or problem}") from problem
         self._points[point] = place
         with _closing(directory), _credentials(password) as files:
-            options = ",".join((_with_safe_options(options), *(f"credentials=/proc/self/fd/{file}" for file in files)))
+            options = ",".join(
+                (_with_safe_options(options, file_system), *(f"credentials=/proc/self/fd/{file}" for file in files))
+            )
             args = ("-t", file_system, "-o", options, path)
             await self._hold(path, handle)
             if isinstance(handle, FileSystemHandle):
@@ -404,12 +408,15 @@ def _credentials(password: str) -> Iterator[tuple[int, ...]]:
         yield (file.fileno(),)
 
 
-def _with_safe_options(options: str) -> str:
+def _with_safe_options(options: str, file_system: str) -> str:
     """Add `nosuid` and `nodev` to the mount options. An explicit `suid` or `dev` takes precedence.
 
     This stops root in a container or on a file-share client from gaining root on the node through a setuid file.
+    By default, ext4 would also go on writing after it has found corruption, unlike XFS and Btrfs.
     """
     given = options.split(",") if options else []
+    if file_system == "ext4" and not any(one.startswith("errors=") for one in given):
+        given.append("errors=remount-ro")
     return ",".join((*(f"no{right}" for right in ("suid", "dev") if right not in given), *given))
 
 
