@@ -84,6 +84,24 @@ def test_group_starts_without_its_provider_after_the_timeout_that_is_set() -> No
     assert [code(waits(cluster, wall_s=wall_s)) for wall_s in (1044.0, 1045.0)] == ["waits_for_provider", ""]
 
 
+@pytest.mark.parametrize("provider", ["group", "set", "global set"])
+def test_wait_for_a_provider_that_mounts_a_file_system_never_times_out(provider: str) -> None:
+    """The service would start on the empty mount point, and accept writes there."""
+    cluster = Cluster(2)
+    to_start("a", cluster)
+    cluster.resource("disk", "a", type="file_system")
+    is_global = provider == "global set"
+    both = GroupSetSpec(id="s", name="s", groups=("a",), is_global=is_global, startup_setting=2, startup_delay_s=0)
+    cluster.put(keys.SPEC_GROUP_SET + "s", both)
+    to_start("g", cluster, depends_on=() if is_global else (("a" if provider == "group" else "s",),))
+    for wall_s in (1001.0, 100_000.0):
+        found = waits(cluster, wall_s=wall_s)
+        assert found is not None
+        assert found.until_s is None
+    cluster.status("a", changed_at_s=100_000.0)
+    assert waits(cluster, wall_s=100_000.0) is None
+
+
 @pytest.mark.parametrize(("count", "needed"), [(None, 5), (0, 3), (2, 2), (9, 5)])
 def test_startup_count_decides_how_many_groups_make_a_group_set_ready(count: int | None, needed: int) -> None:
     assert StartOrder.required_count(GroupSetSpec(id="s", name="s", startup_count=count), 5) == needed

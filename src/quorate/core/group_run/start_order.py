@@ -9,7 +9,9 @@ Only starts are affected: a running group keeps running if a group that it depen
 
 from __future__ import annotations
 
+import math
 from collections import Counter
+from collections.abc import Iterable
 from functools import cached_property
 
 from quorate.core.eligibility.unit_control import systemd_unit_names, uncontrolled_unit_reason
@@ -19,6 +21,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime, FutureTimestampTracker
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.moving_paths import MOUNT_POINT_PROPERTIES
 from quorate.model.resources.workload import (
     CORE_GROUP_ID,
     FAILED_STATES,
@@ -36,6 +39,10 @@ class StartWait(LocalValue):
 
     reason: Reason
     until_s: float | None = None
+
+
+def _wait_until(reason: Reason, until_s: float) -> StartWait:
+    return StartWait(reason, until_s if until_s < math.inf else None)
 
 
 class StartOrder:
@@ -89,20 +96,27 @@ class StartOrder:
 
     def _provider_wait(self, group: GroupSpec, began_s: float) -> StartWait | None:
         """Return why the group must wait for other groups; None if they are ready or the wait timed out."""
-        until_s = began_s + self._cluster.group_dependency_timeout_s
-        if self.wall_s >= until_s:
-            return None
         own = self._set_of.get(strip_instance_suffix(group.id))
-        if own is None or not own.is_global:
-            late = next((one for one in self._global_sets if not self.is_set_ready(one)), None)
-            if late is not None:
-                return StartWait(Reason(code="waits_for_global_set", subject=late.name), until_s)
+        for late in self._global_sets if own is None or not own.is_global else ():
+            if not self.is_set_ready(late) and self.wall_s < (until_s := self._timeout_s((late.id,), began_s)):
+                return _wait_until(Reason(code="waits_for_global_set", subject=late.name), until_s)
         for part in (*group.depends_on, *(own.depends_on if own is not None else ())):
-            ready = [self._ready_s(one, until_s) for one in part]
-            if not any(at_s <= self.wall_s for at_s in ready):
+            ready_s = min((self._ready_s(one, math.inf) for one in part), default=math.inf)
+            if self.wall_s < ready_s and self.wall_s < (until_s := min(ready_s, self._timeout_s(part, began_s))):
                 names = " or ".join(sorted(self._name(one) for one in part))
-                return StartWait(Reason(code="waits_for_provider", subject=names), min((*ready, until_s)))
+                return _wait_until(Reason(code="waits_for_provider", subject=names), until_s)
         return None
+
+    def _timeout_s(self, providers: Iterable[str], began_s: float) -> float:
+        """Return when the wait for these groups or group sets times out.
+
+        That is never if one mounts a file system: a service would start on the empty mount point, and write there.
+        """
+        sets = self.view.sets
+        groups = (group for one in providers for group in (sets[one].record.groups if one in sets else (one,)))
+        types = (spec.type for group in groups for spec in self.view.resources_of.get(group, {}).values())
+        has_mount = any(one in MOUNT_POINT_PROPERTIES for one in types)
+        return math.inf if has_mount else began_s + self._cluster.group_dependency_timeout_s
 
     def _name(self, provider: str) -> str:
         if provider in self.view.sets:

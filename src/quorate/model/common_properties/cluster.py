@@ -81,7 +81,7 @@ CLUSTER_PROPERTIES: Final = (
     cluster_property("cluster_group_wait_delay_s", "ClusterGroupWaitDelay",
         "how long groups wait for their preferred nodes when the cluster forms", 0, 3600, "s"),
     cluster_property("group_dependency_timeout_s", "GroupDependencyTimeout",
-        "how long a group waits for the groups that it depends on; after that it starts without them",
+        "how long a group waits for the groups that it depends on, unless they mount a file system",
         0, UINT32_MAX, "s", named={UINT32_MAX: "never"}),
     cluster_property("priority_stagger_s", "", "how long groups wait for groups with a higher priority", 0, 3600, "s"),
     cluster_property("start_limit", "", "groups that may start on one node at the same time; 0: no limit", 0, 10_000),

@@ -153,8 +153,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_group_order": Message(
         "{name} is weaker or stricter now: group {group} waits for group {other} when it starts, and does nothing else",
-        cause="A group waits for the other one until group_dependency_timeout_s has passed, and then starts anyway. It "
-        "does not stop or restart with the other group.",
+        cause="A group waits for the other one until group_dependency_timeout_s has passed, and then starts anyway, "
+        "unless the other one mounts a file system. It does not stop or restart with the other group.",
         remedy="if {group} cannot work without {other}, put their resources into one group, with depends_on",
     ),
     "import_include": Message(

@@ -566,8 +566,8 @@ REASONS: Final[Messages] = {
     ),
     "waits_for_provider": Message(
         "it depends on {subject:GROUPS}, which is not ready",
-        cause="The group waits for the groups and group sets on which it depends, at most for "
-        "`group_dependency_timeout_s`.",
+        cause="The group waits for the groups and group sets on which it depends. Unless they mount a file system, it "
+        "waits at most for `group_dependency_timeout_s`.",
     ),
     "was_elsewhere": Message(
         "the group was last on another node than {node}",

@@ -277,7 +277,7 @@ def depends_on(session: Session, name: str, expression: str) -> None:
     other group.
 
     A group that already runs is not affected. After the time in the cluster property group_dependency_timeout_s, a
-    group starts even if other groups are not online.
+    group starts even if other groups are not online, unless they mount a file system.
 
     \b
     Example:
