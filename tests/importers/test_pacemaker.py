@@ -64,7 +64,7 @@ groups:
       db:
         type: postgresql
         standbys: 1
-        properties: {data_directory: /srv/db, take_over: true}
+        properties: {data_directory: /srv/db, take_over: true, access: []}
         pending_timeout_ms: 60000
       ip:
         type: ip_address

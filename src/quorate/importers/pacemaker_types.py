@@ -90,12 +90,12 @@ PGSQL_CONVERSION: Final = AgentConversion(
     "postgresql",
     {"pgdata": "data_directory", "pgport": "port", "pgdba": "user"},
     {"rep_mode": ("sync",)},
-    {"data_directory": "/var/lib/pgsql/data", "take_over": True},
+    {"data_directory": "/var/lib/pgsql/data", "take_over": True, "access": []},
 )
 PGSQLMS_CONVERSION: Final = AgentConversion(
     "postgresql",
     {"pgdata": "data_directory", "datadir": "data_directory", "pgport": "port", "system_user": "user"},
-    defaults={"data_directory": "/var/lib/pgsql/data", "take_over": True},
+    defaults={"data_directory": "/var/lib/pgsql/data", "take_over": True, "access": []},
 )
 REDIS_CONVERSION: Final = AgentConversion("redis", {"port": "port", "user": "user"})
 

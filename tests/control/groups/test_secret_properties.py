@@ -171,7 +171,7 @@ async def test_value_that_is_given_as_secret_is_never_stored_in_clear_text(world
 
 async def test_password_in_an_ordinary_value_gets_one_warning_that_does_not_repeat_it(world: NodeInMemory) -> None:
     request = ResourceChange(
-        properties={"environment": ["HOME=/srv", "DB_PASSWORD=hush"]}, common={"health_check": "http://db/?token=hush"}
+        properties={"environment": ["HOME=/srv", "DB_TOKEN=hush"]}, common={"health_check": "http://db/?token=hush"}
     )
     done = await run(world, lambda v, o: change_resource(v, "site", request, o))
     found = {one.where for one in done.warnings if one.code == "secret_in_value"}

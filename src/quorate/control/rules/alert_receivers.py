@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from ipaddress import ip_address
 from pathlib import PurePosixPath
 from typing import Final
 from urllib.parse import urlsplit
@@ -52,6 +53,8 @@ def _validate(plan: Plan, receiver: AlertReceiver) -> list[Problem]:
                     found.append(error("webhook_given_twice", where="properties.target"))
             elif not is_webhook_url(target):
                 found.append(error("webhook_form", where="properties.target", url=quote_name(target)))
+            elif "token" in receiver.secrets and not plan.restores and (host := _host_without_tls(target)):
+                found.append(error("webhook_token_in_clear", where="properties.target", host=quote_name(host)))
         case "command":
             if not PurePosixPath(target).is_absolute() or not target.isprintable():
                 found.append(error("alert_command_form", where="properties.target", path=quote_name(target)))
@@ -92,6 +95,17 @@ def _has_valid_host(url: str) -> bool:
         return bool(parts.hostname) and parts.port != 0
     except ValueError:
         return False
+
+
+def _host_without_tls(url: str) -> str:
+    """Return the host of a valid URL if a request would cross a network in clear; otherwise ""."""
+    parts = urlsplit(url)
+    host = parts.hostname or ""
+    try:
+        is_local = ip_address(host).is_loopback
+    except ValueError:
+        is_local = host == "localhost"
+    return host if parts.scheme == "http" and not is_local else ""
 
 
 def with_start_time(change_context: ChangeContext, before: AlertReceiver | None, after: AlertReceiver) -> AlertReceiver:

@@ -25,6 +25,7 @@ from quorate.control.rules.placement_warnings import preferred_owner_warnings
 from quorate.control.rules.replicated_disks import replicated_disk_problems
 from quorate.control.rules.requirements import plaintext_secret_problems, singleton_problems
 from quorate.control.rules.resource_moves import deletion_effects, move_effects
+from quorate.control.rules.unsafe_values import unsafe_value_problems
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import functional_level_problems
 from quorate.core.timings.timing_advice import unset_lease_warnings
@@ -105,6 +106,7 @@ def _check(plan: Plan, before: ResourceSpec | None, after: ResourceSpec) -> Iter
     if before is None or old != after.properties:
         yield from (*_address_problems(view, manifest, after), *disk_conflict_problems(plan, before, after))
         yield from (*_database_conflicts(plan, manifest, after), *_shared_value_problems(plan, manifest, after, old))
+        yield from unsafe_value_problems(manifest, before, after) if not plan.restores else ()
         yield from _loopback_warnings(view, after) if after.is_replicated else ()
         yield from stale_check_warnings(view, before, after) if before is not None else ()
     yield from _unused_replica_setting_warnings(manifest, changed_properties(before, after))

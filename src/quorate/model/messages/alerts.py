@@ -88,6 +88,11 @@ PROBLEMS: Final[Messages] = {
         cause="The cluster calls webhooks by HTTP.",
         remedy="give an address that begins with https://; if the address itself is a secret: --secret-file url=FILE",
     ),
+    "webhook_token_in_clear": Message(
+        "the token would go to {host} without encryption",
+        cause="With http://, everybody on the network path can read the token.",
+        remedy="give an address that begins with https://, or leave the token out",
+    ),
     "webhook_given_twice": Message(
         "the address of the webhook is given twice: openly and as a secret",
         cause="It is not clear which address is right.",

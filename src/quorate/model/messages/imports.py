@@ -257,8 +257,8 @@ PROBLEMS: Final[Messages] = {
         "resource {name} uses the type PostgreSQL, which does not read postgresql.conf and pg_hba.conf, and "
         "needs version 15",
         cause="The type replaces the agent, and manages the replication itself.",
-        remedy="set access, settings and preload, and check data_directory. Until the group is online, let the node of "
-        "the current primary be the only possible owner",
+        remedy="fill in access, which admits no client yet; set settings and preload, and check data_directory. Until "
+        "the group is online, let the node of the current primary be the only possible owner",
     ),
     "import_priorities": Message(
         "the best machine for {name} is not in the file",

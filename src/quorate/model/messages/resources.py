@@ -285,6 +285,21 @@ PROBLEMS: Final[Messages] = {
         remedy="choose a new secret, remove the old one from {setting}, and set a secret property with --secret-file "
         "NAME=FILE, for example secret_environment of a program, or backup_secrets of PostgreSQL",
     ),
+    "password_in_value": Message(
+        "{property} of resource {resource} contains a password, which every viewer could read",
+        cause="Ordinary values are not encrypted. They appear in the status, in exports, backups and the history.",
+        remedy="leave the password out of {property}, and give it with --secret-file {secret}=FILE",
+    ),
+    "take_over_without_access": Message(
+        "take_over needs the property access, because the cluster does not read the previous pg_hba.conf",
+        cause="With the default of `access`, every user with a password could log in from every address.",
+        remedy="add the lines of pg_hba.conf, separated by commas: 'access=host app app 10.0.0.0/24 scram-sha-256'",
+    ),
+    "image_without_version": Message(
+        "the image {image} has no version, so each node could run another one",
+        cause="A node pulls an image only once. After a failover, older code could work on newer data.",
+        remedy="give a tag other than latest, as in shop:1.4, or a digest, as in shop@sha256:…",
+    ),
     "property_not_secret": Message(
         "property {property} of resource type {type} cannot be secret",
         cause="Only secret properties and the parameters of OCF agents are stored encrypted.",

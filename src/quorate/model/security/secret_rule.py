@@ -20,6 +20,7 @@ _URL_PASSWORD: Final = re.compile(r"://[^\s/:@]*:([^\s/]{1,999})@")
 _AFTER_USER: Final = re.compile(r"[^%]+%(?!20|40|5[Cc])(.+)")
 """CIFS accepts `username=NAME%PASSWORD`. The exceptions are the blank, @ and \\ of a name in a URL."""
 _URL_REST: Final = re.compile(r"https?://[^\s/]+/(\S{8,})")
+_PASSWORD_NAME: Final = re.compile(r"passw(or)?d$|^the password in ", re.IGNORECASE)
 _SWITCHES: Final = frozenset({"true", "false", "yes", "no", "on", "off", "none", "0", "1"})
 URL_PASSWORD_LABEL: Final = "the password in a URL"  # noqa: S105
 
@@ -43,6 +44,13 @@ def secrets_in_text(text: str) -> Iterator[tuple[str, str]]:
             yield f"the password in {name}", password[1]
     for found in _URL_PASSWORD.finditer(text):
         yield URL_PASSWORD_LABEL, found[1]
+
+
+def passwords_in_text(text: str) -> Iterator[str]:
+    """Yield the names of those secrets in a text that are certainly passwords, unlike `PASSWORD_MIN_LENGTH=8`."""
+    for name, value in secrets_in_text(text):
+        if _PASSWORD_NAME.search(name) and not value.startswith("$"):
+            yield name
 
 
 def substrings_to_mask(value: object, *, has_names: bool = False) -> list[str]:
