@@ -53,6 +53,35 @@ def test_takeover_goes_to_a_ready_node_even_if_the_group_prefers_another() -> No
     assert (made.owner, "others_not_ready" in {one.code for one in made.reasons}) == (3, True)
 
 
+OTHER_UID = ResourceReadiness(findings=(Finding(code="user_id_agrees", what="the UID of the user ann differs"),))
+
+
+@pytest.mark.parametrize(("kind", "waits"), [("samba_share", True), ("nfs_share", False)])
+def test_samba_share_waits_for_a_node_on_which_its_files_belong_to_the_same_users(kind: str, waits: bool) -> None:
+    cluster = running()
+    cluster.resource("share", type=kind)
+    report(cluster, 2, r=OTHER_UID)
+    cluster.member(3, up=False)
+    cluster.member(1, up=False)
+    result = cluster.decision_result()
+    assert any(one.assignment.owner == 2 for one in result.decisions) is not waits
+    assert ("user_ids_differ" in repr(result)) is waits
+    report(cluster, 2)
+    assert cluster.carry_out().owner == 2
+
+
+def test_samba_share_stays_on_its_owner_whatever_that_node_has_reported() -> None:
+    cluster = running()
+    cluster.resource("share", type="samba_share")
+    cluster.status()
+    report(cluster, 1, r=OTHER_UID)
+    assert cluster.decide() is None
+    cluster.member(2, up=False)
+    cluster.member(3, up=False)
+    cluster.member(1, incarnation_id="b")
+    assert cluster.carry_out().owner == 1
+
+
 @pytest.mark.parametrize("result", [NOT_CHECKED, with_file("other")])
 def test_drift_and_what_was_not_checked_do_not_change_the_choice(result: ResourceReadiness) -> None:
     cluster = running(preferred_owners=(1, 2, 3))

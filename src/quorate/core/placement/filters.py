@@ -18,6 +18,7 @@ from typing import Final
 from quorate.core.eligibility.checks import missing_label_reason
 from quorate.core.eligibility.missing_types import missing_type_reason, possibly_missing_types, unreported_type_reason
 from quorate.core.eligibility.unit_control import missing_unit_reason, systemd_unit_names
+from quorate.core.placement.file_owners import user_id_obstacles
 from quorate.core.placement.local_state import state_homes
 from quorate.core.placement.readers import needs_local_read_replica, read_replica_obstacle
 from quorate.core.placement.replicas import replica_obstacle
@@ -44,6 +45,7 @@ CONSTRAINT_REASON_CODES: Final = INTER_GROUP_REASON_CODES | {
     "type_missing",
     "unit_missing",
     "unit_unusable",
+    "user_ids_differ",
     "no_replica",
     "no_replica_to_read",
 }
@@ -160,6 +162,8 @@ class Requirements(LocalValue):
     allowed: frozenset[int] | None
     homes: tuple[Reason, ...]
     """The nodes that have data of the group on their own disks."""
+    other_user_ids: dict[int, Reason]
+    """The nodes on which the files of a share would belong to other users."""
     labels: tuple[str, ...]
     units: tuple[str, ...]
     """The systemd units that the node must have."""
@@ -185,6 +189,7 @@ class Requirements(LocalValue):
         """True if every node can own the group."""
         requirements = (
             self.homes,
+            self.other_user_ids,
             self.labels,
             self.units,
             self.types,
@@ -212,6 +217,7 @@ def placement_requirements(
     return Requirements(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         state_homes(placement_state.view, group),
+        user_id_obstacles(placement_state.view, group.id),
         group.needs_labels,
         systemd_unit_names(members.values()),
         possibly_missing_types(placement_state.view, members.values()),
@@ -234,6 +240,8 @@ def violated_constraint(
     for home in requirements.homes:
         if home.node != node:
             return replace(home, node=node)
+    if node in requirements.other_user_ids:
+        return requirements.other_user_ids[node]
     if (
         requirements.labels
         and (found := missing_label_reason(placement_state.view, requirements.labels, node)) is not None

@@ -546,9 +546,15 @@ REASONS: Final[Messages] = {
         remedy="wait up to a minute; if the state stays, check with virsh list that the machine is off on this node, "
         "and stop Quorate there",
     ),
+    "user_ids_differ": Message(
+        "on {node}, the files of the share would belong to other users{because:[: FINDING]}",
+        cause="Samba gives a client the rights of the node's user with the same name.",
+        remedy="give the users the same UIDs on all nodes, and check again with quorate validate --group",
+    ),
     "waits_for_global_set": Message(
         "the global group set {subject:SET} must be ready first",
-        cause="All groups outside a global group set wait for that set, at most for `group_dependency_timeout_s`.",
+        cause="All groups outside a global group set wait for that set. Unless the set mounts a file system, they "
+        "wait at most for `group_dependency_timeout_s`.",
     ),
     "target_silent": Message(
         "{node} would get the group, but is unreachable",

@@ -13,6 +13,7 @@ from quorate.model.resources.properties import PropertyValue
 CONFIG_TEST_TIMEOUT_S: Final = 20.0
 RESOURCE_CHECK_TIMEOUT_S: Final = 45
 """How long all checks of one resource may take. After that, the resource counts as not checked."""
+USER_ID_CHECK_CODE: Final = "user_id_agrees"
 PACKAGE_ITEM_PREFIX: Final = "package "
 """The name of a compared item is an absolute path, or this prefix and the name of a package."""
 

@@ -24,6 +24,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.readiness import (
     CONFIG_TEST_TIMEOUT_S,
     RESOURCE_CHECK_TIMEOUT_S,
+    USER_ID_CHECK_CODE,
     Finding,
     ReadinessBatch,
     ReadinessRequest,
@@ -221,7 +222,7 @@ def _user_id_checks(request: ReadinessRequest) -> Iterator[NodeCheck]:
             account = pwd.getpwnam(name)
             own, node = f"{account.pw_uid}:{account.pw_gid}", request.file_owners_node
             yield NodeCheck(
-                code="user_id_agrees",
+                code=USER_ID_CHECK_CODE,
                 words=f"the UID of the user {name} is the same as on {node}",
                 passed=own.partition(":")[0] == wanted.partition(":")[0],
                 reason=f"UID:GID is {own} here, but its files on {request.name} have {wanted}",
