@@ -169,6 +169,17 @@ def test_move_warns_of_the_problem_of_the_primary_and_of_commits_that_will_wait(
         assert "would lose the logical slots shop" in line.printed[-1]
 
 
+@pytest.mark.parametrize("command", [("group", "move", "db"), ("node", "drain", "node1")])
+def test_planned_move_that_would_drop_logical_slots_needs_force(
+    line: CommandLine, database: ObedientDatabase, command: tuple[str, ...]
+) -> None:
+    line.do(database.details(1, local_slots=("shop",)))
+    refusal = line.run(*command, status=2)
+    assert "would drop the logical slots shop" in refusal
+    assert f"quorate {' '.join(command)} --force" in refusal
+    line.run(*command, "--force")
+
+
 def test_start_fails_immediately_if_the_first_data_cannot_be_created(line: CommandLine) -> None:
     line.run("add", "db", "--postgresql", "--no-start")
     line.do(line.world.assign("db", 1))

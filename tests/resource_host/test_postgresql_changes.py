@@ -418,6 +418,7 @@ async def test_slots_that_a_failover_loses_are_named_and_do_not_stay_behind(repl
     await ask(1, "SELECT pg_create_physical_replication_slot('forgotten', true)")
     await ask_as_host(first)
     assert first.problem().startswith("a move or a failover would lose the logical slots shop; ")
+    assert first.details().local_slots == ("shop",)
     change(first, settings=[SMALL, "max_slot_wal_keep_size=16MB", "wal_keep_size=0"])
     await ask(1, "CREATE TABLE large AS SELECT generate_series(1, 220000)")
     await until(lambda: "no client uses the slot forgotten" in first.problem(), first)

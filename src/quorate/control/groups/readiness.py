@@ -10,6 +10,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import get_group_assignment, state_of_group
 from quorate.control.execution.lookup import find_group, find_or_refuse
 from quorate.control.groups.writes import change_group_intent
+from quorate.core.failover.local_slots import local_slots_reason
 from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
 from quorate.core.placement.readiness import may_have_unready_nodes, unready_reason
 from quorate.core.placement.state import PlacementState
@@ -49,7 +50,9 @@ def groups_to_drain(view: ClusterView, node: int) -> list[GroupSpec]:
 
 
 def unready_target(view: ClusterView, group: GroupSpec, to: int, wall_s: float) -> Reason | None:
-    """Return why a running group would not start on the node `to`, or on the best other node if `to` is 0."""
+    """Return why a running group should not move to the node `to`, or to the best other node if `to` is 0."""
+    if (slots := local_slots_reason(view, group.id)) is not None:
+        return replace(slots, node=to)
     assignment = get_group_assignment(view, group.id)
     if not may_have_unready_nodes(view) or assignment is None or state_of_group(view, group.id) != "online":
         return None  # a group that does not work has nothing to lose
@@ -69,15 +72,22 @@ def unready_drain_targets(view: ClusterView, node: int, to: int, wall_s: float) 
 def unready_target_errors(view: ClusterView, targets: Mapping[str, Reason], *command: str) -> Iterator[Problem]:
     """Yield an error for each group whose target is not ready. `command` is the request, without `--force`."""
     for group, why in targets.items():
-        yield error(
-            "target_not_ready",
-            where="to",
-            override="--force",
-            group=view.group_name(group),
-            node=node_name(view, why.node),
-            why=why.detail,
-            command=shlex.join(("quorate", *command, "--force")),
-        )
+        name, forced = view.group_name(group), shlex.join(("quorate", *command, "--force"))
+        if why.code == "has_local_slots":
+            yield error(
+                "move_drops_slots", where="group", override="--force", group=name, slots=why.subject, command=forced
+            )
+        else:
+            node = node_name(view, why.node)
+            yield error(
+                "target_not_ready",
+                where="to",
+                override="--force",
+                group=name,
+                node=node,
+                why=why.detail,
+                command=forced,
+            )
 
 
 def accept_drift(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:

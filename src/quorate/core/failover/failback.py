@@ -19,6 +19,7 @@ from quorate.core.failover.decision import (
     incarnation_of,
     result_from_assignment,
 )
+from quorate.core.failover.local_slots import local_slots_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import INTER_GROUP_REASON_CODES, anti_affinity_conflict
 from quorate.core.placement.readiness import awaits_results, unready_reason
@@ -63,6 +64,7 @@ def decide_failback(
             placement_violation(placement_state, group, node)
             or anti_affinity_conflict(placement_state, group, node)
             or unready_reason(placement_state.view, group.id, node)
+            or local_slots_reason(placement_state.view, group.id)
         )
         if found is None:
             return _fail_back_to(placement_state, group, current, node, rank, decision_time)
@@ -143,7 +145,8 @@ def _after_drain(
     if not home or home == current.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None
     found = placement_violation(placement_state, group, home) or node_check_obstacle(placement_state.view, group, home)
-    if (found := found or unready_reason(placement_state.view, group.id, home)) is not None:
+    found = found or unready_reason(placement_state.view, group.id, home)
+    if (found := found or local_slots_reason(placement_state.view, group.id)) is not None:
         return None, found
     if (waiting := _wait_for_readiness(placement_state.view, group, home, decision_time)) is not None:
         return waiting, None

@@ -87,6 +87,12 @@ PROBLEMS: Final[Messages] = {
         remedy="see there if the server listens at the fabric address (ss -ltn), and if a firewall passes this port "
         "between all fabric addresses; then check again: quorate validate --group {group!q}",
     ),
+    "move_drops_slots": Message(
+        "a move of group {group} would drop the logical slots {slots}",
+        cause="Only the primary has these slots. Their subscribers would miss the changes that they have not read.",
+        remedy="from PostgreSQL 17, give the slots the option failover; otherwise stop all writes, let the subscribers "
+        "catch up, and create the slots again after: {command}",
+    ),
     "target_not_ready": Message(
         "group {group} would not start on {node}: {why}",
         cause="The move would stop a group that works, and the node has failed a readiness check for it.",

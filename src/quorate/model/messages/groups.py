@@ -190,7 +190,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "moved_primary_has_problem": Message(
         "the primary of group {group} reports a problem: {why}",
-        cause="The problem can matter for a move. For example, logical slots may exist only on this primary.",
+        cause="The problem can matter for a move.",
     ),
     "rebuild_stops_commits": Message(
         "commits in group {group} would wait until {node!n} is resynced",

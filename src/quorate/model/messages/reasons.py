@@ -225,6 +225,10 @@ REASONS: Final[Messages] = {
         "{node} has no other group of the same anti-affinity class ({subject:CLASS})",
         cause="Groups with a common name in `anti_affinity_class_names` are kept apart.",
     ),
+    "has_local_slots": Message(
+        "a move would drop the logical slots {subject:SLOTS}, which only {node} has",
+        cause="Their subscribers would miss changes. So the group does not fail back, and a move needs --force.",
+    ),
     "label_missing": Message(
         "{node} does not have the label {subject:LABEL}",
         cause="The label is in `needs_labels` of the group, but not in `labels` of the node.",

@@ -171,6 +171,8 @@ class ReplicaDetails(Value, frozen=True, kw_only=True):
     """None if the resource makes no backups."""
     backup_problem: str = ""
     """What is wrong with the backups, as this node sees them."""
+    local_slots: tuple[str, ...] = ()
+    """The logical slots that only this primary has. A planned move, which would drop them, must be forced."""
 
 
 EMPTY_REPLICA_DETAILS: Final = ReplicaDetails()

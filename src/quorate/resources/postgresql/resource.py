@@ -581,7 +581,7 @@ class Postgresql(ReplicatedType):
         pending = (*raised, *self._reconfigurer.pending) if self._server.running else ()
         details = ReplicaDetails(pending=pending, backups=self._backups.times, backup_problem=self._backups.problem)
         if self._is_primary:
-            return replace(details, lags=self._sync_standbys.lags.by_node)
+            return replace(details, lags=self._sync_standbys.lags.by_node, local_slots=self._slots.local_slots)
         follows = self._is_standby and self._followed is not None and self._fits
         stall = self._stall.reason(self._rebuilder.query_error, unfrozen_time_s()) if follows else ""
         if self._rebuilder.progress and not self._is_standby:  # a rebuild waits for the primary too

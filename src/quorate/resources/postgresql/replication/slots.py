@@ -45,12 +45,16 @@ class SlotManager:
     def __init__(self, context: Context, server: Server) -> None:
         self._context, self._server = context, server
         self._unused_since_s: dict[str, float] = {}
+        self.local_slots: tuple[str, ...] = ()
+        """The usable logical slots that no standby copies, as of the last check on the primary."""
 
     async def maintain_on_primary(self) -> str:
         """Drop the replication slots of absent standbys. Return warnings about user-created slots, or "" if none."""
-        now_s, problems, local = unfrozen_time_s(), list[str](), list[str]()
+        now_s, problems = unfrozen_time_s(), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
-        for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS_QUERY):
+        rows = await self._server.query(PRIMARY_SLOTS_QUERY)
+        self.local_slots = tuple(name for name, _, is_local, is_lost, *_ in rows if is_local == "t" and is_lost != "t")
+        for name, is_active, _, is_lost, held, room in rows:
             if name.startswith(SLOT_PREFIX):
                 if is_active == "f":
                     since_s = self._unused_since_s[name] = previous.get(name, now_s)
@@ -63,9 +67,7 @@ class SlotManager:
                 problems.append(
                     f"no client uses the slot {name}, which holds {size} of WAL; drop it if it is forgotten"
                 )
-            elif is_local == "t":
-                local.append(name)
-        if local:
+        if local := self.local_slots:
             can_copy = self._server.syncs_slots
             remedy = "give them the option failover" if can_copy else "only PostgreSQL 17 and later can keep them"
             problems.append(f"a move or a failover would lose the logical slots {', '.join(local)}; {remedy}")
