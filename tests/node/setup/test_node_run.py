@@ -119,3 +119,14 @@ async def test_node_may_form_the_cluster_unless_the_environment_prevents_it(
     monkeypatch.setenv(PREVENT_QUORUM_ENV_VAR, value)
     context = load_context(file_paths)
     assert (context.prevents_quorum, context.membership.may_form) == (prevents, not prevents)
+
+
+@pytest.mark.parametrize(("user", "mode"), [("me:word@", 0o640), ("", 0o644)])
+async def test_node_hides_the_password_of_its_proxy_from_other_users(
+    file_paths: FilePaths, user: str, mode: int
+) -> None:
+    file_paths.settings.parent.mkdir(parents=True, exist_ok=True)
+    file_paths.settings.write_text(f'proxy = "http://{user}proxy:3128"')
+    file_paths.settings.chmod(0o644)
+    load_context(file_paths)
+    assert file_paths.settings.stat().st_mode & 0o777 == mode

@@ -114,7 +114,8 @@ PROBLEMS: Final[Messages] = {
     ),
     "proxy_password_readable": Message(
         "every user of {node!n} can read the password of the proxy",
-        cause="The setting `proxy` has a password, and the mode of node.toml lets others read the file.",
+        cause="The setting `proxy` has a password. The node could not change the mode of node.toml at its start, or "
+        "the mode has changed since.",
         remedy="run there: chmod 600 {file!q}",
     ),
     "proxy_form": Message(

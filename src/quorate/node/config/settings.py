@@ -161,6 +161,13 @@ def _proxy_problems(url: str, bypass: str, where: str) -> Iterator[Problem]:
                 yield error("proxy_bypass_form", where=f"{where}: no_proxy", entry=quote_name(entry))
 
 
+def hide_proxy_password(settings: Settings, path: Path) -> None:
+    """Take all permissions of other users from the file at `path` if it contains a proxy password."""
+    with contextlib.suppress(OSError):  # for example a read-only /etc; the status then warns
+        if "@" in settings.proxy and (mode := stat.S_IMODE(path.stat().st_mode)) & stat.S_IRWXO:
+            path.chmod(mode & ~stat.S_IRWXO)
+
+
 def check_proxy_password_exposure(settings: Settings, path: Path, node: str) -> Problem | None:
     """Return a warning if the file at `path` contains a proxy password and is world-readable."""
     with contextlib.suppress(OSError):

@@ -15,7 +15,7 @@ from quorate.model.problems import Refused
 from quorate.model.quorum.etcd_versions import NodeEtcdVersions
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
-from quorate.node.config.settings import load
+from quorate.node.config.settings import hide_proxy_password, load
 from quorate.node.context import NodeContext, key_prefix
 from quorate.node.etcd.release_check import ETCD_VERSION_ENV_VAR, load_versions
 from quorate.node.log import log
@@ -35,6 +35,7 @@ CAN_RESTART_ENV_VAR = "QUORATE_CAN_RESTART"
 def load_context(file_paths: FilePaths) -> NodeContext:
     """Return this node's context. Raises Refused if its settings or files are invalid."""
     settings = load(file_paths.settings)
+    hide_proxy_password(settings, file_paths.settings)
     log.set_level(settings.log_level)  # the level of the cluster is not known yet
     identity = load_identity(file_paths)
     if identity is None:
