@@ -25,7 +25,7 @@ from real_nodes.overload import NodeLogs
 import many_groups
 from figures import exit_status, report, report_runs, sized
 from quorate.lab.cluster import Lab, destroy_lab
-from quorate.lab.outages import longest_certain_outage_ms, probes_since, read_probes
+from quorate.lab.outages import longest_outage_ms, probes_since, read_probes
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import run_prober
 from quorate.lab.scenario import CLI_ARGV, GROUP_NAME, PROBE_TARGET, Scenario, prepend_venv_to_path
@@ -101,7 +101,8 @@ def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
         began_s = lab.power_off(2)
         scenario.wait_until("another node answers", lambda: scenario.serving_node() not in {"", "node2"}, TIMEOUT_S)
         time.sleep(0.4)  # the client records its latest results
-        outage_ms = longest_certain_outage_ms(probes_since(read_probes(scenario.record_path), began_s * 1000))
+        probes = probes_since(read_probes(scenario.record_path), began_s * 1000)
+        outage_ms = longest_outage_ms(probes, only_certain=True)
     print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
     lab.power_on(2, program=CLI_ARGV)
     return outage_ms

@@ -56,7 +56,7 @@ class Client:
     def describe_interruption(self, began_s: float, bound_ms: float) -> str:
         """Describe the longest interruption since `began_s`, beside its bound."""
         probes = outages.probes_since(self.probes(), began_s * 1000)
-        length_ms = outages.longest_certain_outage_ms(probes, self.threshold_ms)
+        length_ms = outages.longest_outage_ms(probes, self.threshold_ms, only_certain=True)
         nodes = [probe.node for probe in probes if probe.ok and probe.node]
         moved = f" ({nodes[0]} → {nodes[-1]})" if nodes else ""
         relation = "over" if round(length_ms) > round(bound_ms) else "within"

@@ -131,17 +131,16 @@ def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None, thres
     )
 
 
-def longest_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> float:
+def longest_outage_ms(
+    probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS, *, only_certain: bool = False
+) -> float:
     """Return the length of the longest outage in milliseconds, or 0 if there was none.
 
-    Only gaps longer than `threshold_ms` count as outages, so `threshold_ms` must exceed the probe interval.
+    Only gaps longer than `threshold_ms` count as outages, so `threshold_ms` must exceed the probe interval. With
+    `only_certain`, gaps in which only the prober paused do not count.
     """
-    return max((outage.length_ms for outage in find_outages(probes, threshold_ms)), default=0.0)
-
-
-def longest_certain_outage_ms(probes: Iterable[Probe], threshold_ms: float = OUTAGE_THRESHOLD_MS) -> float:
-    """Like `longest_outage_ms`, but ignore the gaps in which only the prober paused."""
-    return max((outage.length_ms for outage in find_outages(probes, threshold_ms) if outage.is_certain), default=0.0)
+    found = find_outages(probes, threshold_ms)
+    return max((outage.length_ms for outage in found if outage.is_certain or not only_certain), default=0.0)
 
 
 def probes_between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
