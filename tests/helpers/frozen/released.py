@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import msgspec
 
 from frozen.reading import read_everything
-from frozen.shapes import shapes
+from frozen.shapes import BUILT_IN_TYPES, shapes
 from quorate.model.base import encode, replace
 
 
@@ -52,11 +52,24 @@ def write_postgresql(directory):
     asyncio.run(saver._save_state())
 
 
+def missing_objects(keys):
+    """Return the kinds of objects and the built-in types that `steps.sh` has not created."""
+    from quorate.model.kinds import KINDS
+
+    types = {spec["type"] for key, spec in keys.items() if key.startswith("spec/resource/")}
+    kinds = [kind.name for kind in KINDS if not any(key.startswith(kind.prefix) for key in keys)]
+    return kinds + [name for name in BUILT_IN_TYPES if name not in types]
+
+
 if __name__ == "__main__":
     work, shapes_file = map(Path, sys.argv[1:])
-    if (work / "redis").exists():  # the releases that are frozen with all their types
+    is_full = (work / "redis").exists()
+    if is_full:
         write_replicated_disk(work / "replicated-disk")
         write_postgresql(work / "postgresql")
-    (work / "read.json").write_text(json.dumps(read_everything(work), indent=1))
+    read = read_everything(work)
+    missing = missing_objects(read["keys"]) if is_full else []
+    assert not missing, f"add these to tests/helpers/frozen/shell/steps.sh: {missing}"
+    (work / "read.json").write_text(json.dumps(read, indent=1))
     lines = (f"{json.dumps(field)}: {json.dumps(shape)}" for field, shape in sorted(shapes().items()))
     shapes_file.write_text("{\n" + ",\n".join(lines) + "\n}\n")
