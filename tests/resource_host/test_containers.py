@@ -233,7 +233,7 @@ def test_archive_that_a_user_can_replace_is_not_imported(host: HostUnderTest, ar
 
 def test_options_that_the_cluster_decides_about_are_refused(host: HostUnderTest, archive: Path) -> None:
     service = host.connect()
-    service.send(opened(archive, WAITS, options="--env A=b --restart=always --name box"), Online("r", 1))
+    service.send(opened(archive, WAITS, options="--env A=b \\\n--restart=always --name box"), Online("r", 1))
     assert "--restart=always, --name" in service.state(ReportedState.CANNOT_ANYWHERE).detail
 
 

@@ -23,6 +23,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
+from quorate.model.text.shell_words import split_words
 from quorate.resources.container_volumes import (
     LIST_IMAGE_VOLUMES,
     kept_volume_name,
@@ -194,7 +195,7 @@ class Container(SandboxedService):
         """Start the container. Return when its command runs."""
         await self.terminate()
         settings = self.read_settings(Settings)
-        if own := [word for word in shlex.split(settings.options) if word.partition("=")[0] in RESERVED_PODMAN_OPTIONS]:
+        if own := [word for word in split_words(settings.options) if word.partition("=")[0] in RESERVED_PODMAN_OPTIONS]:
             raise CannotComeOnlineAnywhere(f"the cluster decides about {', '.join(own)}; leave that out of options")
         await self._open_sandbox()
         try:
@@ -261,7 +262,7 @@ class Container(SandboxedService):
             *(word for variable in (*settings.environment, *secrets) for word in ("--env", variable)),
             *(word for volume in volumes for word in ("--volume", volume)),
             *(("--user", settings.user) if settings.user else ()),
-            *shlex.split(settings.options),
+            *split_words(settings.options),
             settings.image,
             *shlex.split(settings.command),
         )

@@ -6,9 +6,10 @@ import hashlib
 import itertools
 import json
 import posixpath
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, NamedTuple
+
+from quorate.model.text.shell_words import split_words
 
 NAMED_VOLUMES_DIRECTORY: Final = "/var/lib/containers/storage/volumes"
 LIST_IMAGE_VOLUMES: Final = ("image", "inspect", "--format", "{{json .Config.Volumes}}")
@@ -26,7 +27,7 @@ class Volume(NamedTuple):
 
 
 def _options(options: str) -> Iterator[tuple[str, str]]:
-    for word, following in itertools.pairwise([*shlex.split(options), ""]):
+    for word, following in itertools.pairwise([*split_words(options), ""]):
         name, has_value, value = word.partition("=")
         yield name, value if has_value else following
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import shlex
 import tempfile
 from typing import ClassVar, Final, override
 
@@ -24,6 +23,7 @@ from quorate.model.resources.properties import PropertyApplyMode, PropertyDefini
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.text.error_lines import error_lines
+from quorate.model.text.shell_words import split_words
 from quorate.resources.domain_definition import read_definition, required_disks, with_lasting_tpm
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
@@ -235,7 +235,7 @@ class VirtualMachine(ResourceType):
             return False
         self._stopping = True
         mark = ("--live", "--key", "quorate", "--set", _marker(self.context.token))
-        given = shlex.split(settings.migration_options)
+        given = split_words(settings.migration_options)
         options = ("--live", "--suspend", *(word for word in given if word not in {"--live", "--suspend"}))
         target = settings.migrate_to.replace("{node}", node)
         try:
