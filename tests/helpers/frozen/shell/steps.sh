@@ -140,11 +140,11 @@ keep_standby_files() {
 after_loss_of_node3() {
   eventually prints node3 incident list
   q incident note "$(quorate incident list --json | grep -om1 '"id": *"\?[0-9.]*' | grep -o '[0-9.]*$')" 'The plug was pulled.'
-  q drill crash app/program --wait
   q group move jobs --to node1 --wait
   for group in jobs db cache; do q group stop $group --wait; done
   q fence set power --node node2=2
   q node evict node3 --wait
+  eventually q drill crash app/program --wait
   (cd $shared && cp --parents repository/archive/*/*/quorate.writer $kept/postgresql)
   cp -r /var/lib/redis/data $kept/redis
 }
