@@ -79,6 +79,7 @@ def test_web_servers_and_a_program_with_a_log_need_nothing_but_a_program_with_a_
 def test_container_needs_nothing_for_a_volume_that_it_reads_but_stays_with_a_file_in_its_own_layer(lab: Lab) -> None:
     for number in (1, 2, 3):  # these machines have only cgroup v2
         image = IMAGE.replace("cp /bin/busybox", "cp /bin/busybox /run/image/bin/sh; cp /bin/busybox")
+        image = image.replace("/run/images", "/var/lib/containers/lab")
         run(lab, number, f"{image}; rm /etc/containers/containers.conf; mkdir /srv/www; echo 1 >/srv/www/page")
     add = ("--container", "localhost/box:1", "stop_grace_s=0", "--preferred", "node1")
     assert "disposable_paths=/srv/www" in quorate(lab, 1, "add", "box", *add, "volumes=/srv/www:/www").stderr

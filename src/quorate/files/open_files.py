@@ -16,6 +16,7 @@ LOCAL_FILE_SYSTEMS: Final = frozenset(
     | {"reiserfs", "vfat", "xfs", "zfs"}
 )
 """The file systems that one machine mounts at a time. All others are shared, or in memory."""
+CONTAINER_STORAGE: Final = "/var/lib/containers"
 
 
 class OpenFile(NamedTuple):
@@ -80,9 +81,11 @@ def _seen_from_outside(file: OpenFile, mounts: Sequence[Mount]) -> OpenFile:
     on_disk = inner.root / Path(file.path).relative_to(inner.point)
     same = [one for one in mounts if one.device == inner.device and on_disk.is_relative_to(one.root)]
     outer = min(same, key=lambda one: (one.point != inner.point, len(one.root.parts)), default=None)
-    if outer is None or (inner.point == Path("/") != outer.point and inner.type == "overlay"):
+    if outer is None:
         return file._replace(in_container=True)
-    return OpenFile(str(outer.point / on_disk.relative_to(outer.root)), outer)
+    path = outer.point / on_disk.relative_to(outer.root)
+    is_layer = inner.point == Path("/") and path.is_relative_to(CONTAINER_STORAGE)
+    return file._replace(in_container=True) if is_layer else OpenFile(str(path), outer)
 
 
 def _has_content(file: OpenFile, link: str) -> bool:

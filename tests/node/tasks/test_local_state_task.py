@@ -20,11 +20,12 @@ from quorate.core.explain.local_state import local_state_problems
 from quorate.files.mounts import Mount, all_mounts
 from quorate.files.open_files import LOCAL_FILE_SYSTEMS, mount_of
 from quorate.model.resources.local_state import StatePath, is_transient, summarize_paths
+from quorate.node.sentinel.handles import HandleRegistry
 from quorate.node.tasks.resources.declared_state import container_state, declared_state, unit_state
 from quorate.node.tasks.resources.local_state import LocalStateTask
 from quorate.node.tasks.resources.state_search import StateSearch
 from quorate.schema.resources import ResourceChange
-from quorate.wire.handles import ProcessHandle, handle_to_json
+from quorate.wire.handles import ProcessHandle
 
 
 @pytest.fixture
@@ -165,8 +166,7 @@ async def test_owner_records_a_data_file_and_forgets_it_when_it_is_disposable(tm
         task = LocalStateTask(context)
         with holding(disk, {"sales.db": "r+"}) as pid:
             context.file_paths.handles.parent.mkdir(parents=True, exist_ok=True)
-            held = [{"resource_id": made.id, "holding": handle_to_json(ProcessHandle(pid, 0))}]
-            context.file_paths.handles.write_text(json.dumps({"held": held}))
+            HandleRegistry(context.file_paths.handles, "boot").add(ProcessHandle(pid, 0), "shared", made.id)
             await task.run_round()
             await world.caught_up()
             (problem,) = local_state_problems(world.view)

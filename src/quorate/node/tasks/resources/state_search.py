@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.mounts import Mount, all_mounts, is_in_fstab
-from quorate.files.open_files import LOCAL_FILE_SYSTEMS, mount_of, read_write_files
+from quorate.files.open_files import CONTAINER_STORAGE, LOCAL_FILE_SYSTEMS, mount_of, read_write_files
 from quorate.model.base import replace
 from quorate.model.resources.local_state import (
     MAX_STATE_PATHS,
@@ -26,7 +26,7 @@ from quorate.model.text.formatting import printable_text
 MAX_VISITED_FILES: Final = 1000
 STOP_WINDOW_S: Final = 300.0
 """A database writes its files when it stops. Much older ones are left from the installation."""
-_RUNTIME_DIRECTORIES: Final = ("/var/lib/containers", "/var/lib/quorate")
+_RUNTIME_DIRECTORIES: Final = (CONTAINER_STORAGE, "/var/lib/quorate")
 """Podman and Quorate keep their own records there. A container's volumes are found by its declarations."""
 _SERVERS_THAT_SAVE_IN_THEIR_DIRECTORY: Final = frozenset({"keydb-server", "redis-server", "valkey-server"})
 """They open their dump only while they save it, which may be an hour after a write."""
