@@ -63,6 +63,7 @@ nav:
       - howto/place-groups.md
       - howto/checks-and-labels.md
       - howto/readiness.md
+      - howto/local-data.md
       - howto/users.md
       - howto/configuration-file.md
       - howto/ansible.md
