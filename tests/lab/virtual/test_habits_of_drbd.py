@@ -104,3 +104,10 @@ def test_write_seems_lost_to_who_has_read_the_standby_in_an_earlier_round(machin
     earlier += "connect(0); connect(1); in_sync(); os.posix_fadvise(os.open('/dev/loop1', 0), 0, 0, 4); on_standby(0)\n"
     later = 'disconnect(1); w = write("b"); connect(1); w.join(); in_sync()'
     assert outcome(machine, earlier + later, "on_standby(0)", "on_standby()") == [["a", "b"], "a", "b"]
+
+
+def test_no_block_is_out_of_sync_after_a_demotion_and_a_forced_disconnect(machine: Machines) -> None:
+    """Otherwise each switchover would return to the previous primary."""
+    steps = 'write("w").join(); sh("drbdsetup secondary 0"); disconnect(0)'
+    out_of_sync = 'open("/proc/drbd").read().split("oos:")[1].split()[0]'
+    assert outcome(machine, steps, out_of_sync, "state().split()[0]") == [["w"], "0", "cs:StandAlone"]
