@@ -26,6 +26,10 @@ def roles(cluster: Cluster) -> dict[str, str]:
     return {one["node"]: one["role"] for one in replicas} if group["state"] == "online" else {}
 
 
+def explanation(cluster: Cluster) -> str:
+    return str(cluster.scenario.cli_json("explain", "group", "cache"))
+
+
 def wait_for(cluster: Cluster, *expected: str) -> None:
     """Wait until the group is online, and its replicas have these roles."""
     cluster.scenario.wait_until("all follow", lambda: sorted(roles(cluster).values()) == sorted(expected), 120.0)
@@ -36,7 +40,7 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     for node in (1, 2, 3):
         on(cluster, node, "sh", "-ec", REDIS_FOR_AGENT)
     cli(1, "group", "create", "cache", "--preferred", "node1")
-    words = ("--acceptable-loss", "any", "--set", f"config={REDIS_DIRECTORY}/redis.conf")
+    words = ("--set", f"config={REDIS_DIRECTORY}/redis.conf")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf-replicated:heartbeat:redis", *words)
     cli(1, "group", "start", "cache")
     wait_for(cluster, "primary", "complete", "complete")
@@ -52,5 +56,21 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     on(cluster, 3, "sh", "-ec", REDIS_FOR_AGENT)
     wait_for(cluster, "primary", "complete", "complete")
     assert [on(cluster, node, "redis-cli", "get", "a") for node in (1, 2, 3)] == ["1", "1", "1"]
+
+    cli(1, "group", "move", "cache", "--to", "node3", "--wait")
+    cli(1, "resource", "set", "cache/redis", "standbys=0")
+    wait_for(cluster, "primary")
+    assert on(cluster, 3, "sh", "-c", "redis-cli set a alone && sync") == "OK"
+    cluster.lab.power_off(3)
+    cli(1, "resource", "set", "cache/redis", "standbys=all")
+    cluster.scenario.wait_until("the group waits", lambda: "--accept-loss" in explanation(cluster), 120.0)
+    cli(1, "node", "confirm-off", "node3", "--yes")
+    cli(1, "group", "start", "cache", "--accept-loss", "--wait")
+    cluster.lab.power_on(3, CLI_ARGV)
+    on(cluster, 3, "sh", "-ec", REDIS_FOR_AGENT)
+    wait_for(cluster, "primary", "complete", "diverged")
+    assert on(cluster, 3, "grep", "-rl", "alone", f"{REDIS_DIRECTORY}/data")
+    cli(1, "replica", "rebuild", "cache", "--node", "node3", "--wait")
+    assert on(cluster, 3, "redis-cli", "get", "a") == "1"
     assert "an OCF agent replicates the changes" in cli(1, "group", "show", "cache")
     cli(1, "group", "delete", "--stop", "cache", "--yes")
