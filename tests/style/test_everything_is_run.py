@@ -13,6 +13,7 @@ CALLERS: Final = {
         *("scripts/command-reference", "scripts/client-reference", "scripts/openapi"),
     ),
     "tests/packaging/test_first_build.py": ("scripts/on-debian", "packaging/build", "packaging/python"),
+    "tests/stored/test_freezing.py": ("scripts/freeze-release",),
     "tests/demo/test_demo.py": ("scripts/restricted",),
     "tests/packaging/test_release.py": ("scripts/release",),
     "tests/helpers/real_nodes/smallest_benchmarks.py": ("bench/all",),

@@ -18,12 +18,14 @@ from quorate.core.authority.messages import SentinelDesiredState
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST_TIMINGS
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline
+from quorate.core.membership.versions import PROPERTY_FUNCTIONAL_LEVELS
 from quorate.core.replication.replica import OpenReplica, RejectOldPrimary, ReplicaState
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.records import KeyValue, Put, StorePosition, WatchEvent
 from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.workload import (
@@ -478,8 +480,9 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
         assert not waits.known, "the next inventory tells"
 
 
-async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path: Path) -> None:
+async def test_standby_in_a_host_of_an_older_release_gets_no_second_instance(tmp_path: Path, monkeypatch) -> None:
     """Two instances would drive one DRBD device, and the previous host would stop it under the primary."""
+    monkeypatch.setitem(PROPERTY_FUNCTIONAL_LEVELS, ("replicated_disk", "disk_timeout_ms"), PROTOCOL_RELEASE)
     async with AsyncExitStack() as last, restarted(tmp_path, {}) as node:
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-former-1.sock")).close)
         disk = ResourceSpec(

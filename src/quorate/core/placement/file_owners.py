@@ -12,16 +12,16 @@ from quorate.model.resources.readiness import USER_ID_CHECK_CODE
 from quorate.model.resources.workload import Reason
 
 
-def user_id_obstacles(view: ClusterView, group: str) -> dict[int, Reason]:
+def user_id_obstacles(view: ClusterView, group: str) -> frozendict[int, Reason]:
     """Return the nodes that must not get the group. The last report of a node counts, also after its restart."""
     members, assignment = view.resources_of.get(group, {}), view.assignments.get(group)
     if not view.failed_readiness or not any(spec.type == "samba_share" for spec in members.values()):
-        return {}
+        return frozendict()
     owner = assignment.record.owner if assignment is not None else 0
-    return {
-        node: Reason(code="user_ids_differ", node=node, detail=finding.what)
+    return frozendict(
+        (node, Reason(code="user_ids_differ", node=node, detail=finding.what))
         for resource in members
         for node in view.failed_readiness.get(resource, ())
         for finding in view.readiness[node].record.resources[resource].findings
         if node != owner and finding.code == USER_ID_CHECK_CODE and finding.is_checked
-    }
+    )

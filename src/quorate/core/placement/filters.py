@@ -162,7 +162,7 @@ class Requirements(LocalValue):
     allowed: frozenset[int] | None
     homes: tuple[Reason, ...]
     """The nodes that have data of the group on their own disks."""
-    other_user_ids: dict[int, Reason]
+    other_user_ids: frozendict[int, Reason]
     """The nodes on which the files of a share would belong to other users."""
     labels: tuple[str, ...]
     units: tuple[str, ...]

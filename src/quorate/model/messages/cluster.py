@@ -175,7 +175,7 @@ PROBLEMS: Final[Messages] = {
         "the groups on {node!n} may be interrupted for some seconds, because no other node is up",
         cause="All nodes get new shared keys. The etcd member of each node must restart for that. If another node "
         "is up, it renews the lease of the node meanwhile. A node that is alone takes a longer lease instead, "
-        "but this node has not done so. It may run version 1.0.",
+        "but this node has not done so.",
         remedy="if the groups must not be interrupted, first start another node",
     ),
     "heartbeat_delay_small": Message(
