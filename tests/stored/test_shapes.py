@@ -30,8 +30,9 @@ def of_release(release):
 
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_stored_names_and_defaults_are_those_of_the_release(release):
-    assert [line for line in of_release(release) if not place_of(line, EXPLAINED)] == [], (
-        "keep the stored name with field(name=...), and keep the default: write the new value into new records instead."
+    found = "".join(f"{line}\n" for line in of_release(release) if not place_of(line, EXPLAINED))
+    assert not found, (
+        f"{found}keep the stored name with field(name=...), and keep the default: write the new value into new records instead."
         " If you renamed a class, tell tests/helpers/frozen/records.py. A migration goes into EXPLAINED with its test"
     )
 

@@ -124,6 +124,14 @@ def test_change_makes_only_the_parts_stale_that_cover_it(project):
     assert len((project.root / soak.RECORD).read_text().splitlines()) == 2
 
 
+def test_own_change_can_be_told_from_what_was_stale_before(project):
+    project.write("packaging/unit", "after")
+    base = project.commit()
+    project.write("src/quorate/lease/rules.py", "LEASE = 2\n")
+    assert project.stale().keys() == {"lease", "package"}
+    assert list(soak.touched_parts(soak.read_parts(project.root), History(project.root), base)) == ["lease"]
+
+
 def test_docstrings_and_comments_make_nothing_stale(project):
     project.write("src/quorate/lease/rules.py", '"""Other words."""\n\nLEASE = (1)  # why\n"""Seconds."""\n')
     assert project.stale() == {}

@@ -37,9 +37,17 @@ WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soa
 @click.option("--stale", is_flag=True)
 @click.option("--list", "only_list", is_flag=True)
 @click.option("--seed", type=click.IntRange(0), metavar="N")
+@click.option("--since", metavar="COMMIT")
 @click.argument("names", metavar="[PATH... | --soak [PART]...]", nargs=-1)
 def main(
-    *, strict: bool, in_soak: bool, stale: bool, only_list: bool, seed: int | None, names: tuple[str, ...]
+    *,
+    strict: bool,
+    in_soak: bool,
+    stale: bool,
+    only_list: bool,
+    seed: int | None,
+    since: str | None,
+    names: tuple[str, ...],
 ) -> None:
     """The help text is the header of `./test`, which shows it before anything is installed."""
     parts, record = soak.read_parts(ROOT), soak.read_record(ROOT)
@@ -53,6 +61,10 @@ def main(
         raise click.UsageError("--list runs nothing, so it needs no --seed")
     if in_soak and (unknown := [name for name in names if name not in parts]):
         raise click.UsageError(f"the soak has no part {', '.join(unknown)}; its parts are: {', '.join(parts)}")
+    if since is not None:
+        if not (stale or only_list) or not History(ROOT).knows(since):
+            raise click.UsageError("--since needs a commit of this repository, and --stale or --list")
+        parts = soak.touched_parts(parts, History(ROOT), since)
     if only_list:
         _list_parts(parts, record)
         return
@@ -144,7 +156,7 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
 
 
 def _list_parts(parts: dict[str, soak.Part], record: dict[str, soak.Entry]) -> None:
-    stale, width = soak.stale_parts(parts, record, History(ROOT)), max(map(len, parts))
+    stale, width = soak.stale_parts(parts, record, History(ROOT)), max(map(len, parts), default=0)
     for name, part in parts.items():
         print(f"{name:<{width}} {part.about}")
         if last := record.get(name):

@@ -22,7 +22,8 @@ def problems(root: Path, tag: str, source: Path, *, only_fixes: bool) -> list[st
             if not any(commit.startswith(record[name].commit) for commit in since):
                 missing[name] = f"a feature release needs a pass since the previous release, {previous}"
     found = [f"the part {name} of the soak must pass: {missing[name]}" for name in sorted(missing)]
-    return found and [*found, f"run ./test --soak {' '.join(sorted(missing))}, commit the record, and move the tag"]
+    command, minutes = f"./test --soak {' '.join(sorted(missing))}", sum(parts[name].minutes for name in missing)
+    return found and [*found, f"run {command} (about {minutes} minutes), commit the record, and move the tag"]
 
 
 def _previous_release(changelog: str, version: str) -> str:

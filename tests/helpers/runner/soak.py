@@ -93,8 +93,17 @@ def _why_stale(part: Part, last: Entry | None, history: History) -> str:
         return "its last run failed"
     if not history.knows(last.commit):
         return f"it passed on {last.commit}, which is no commit of this repository"
-    changed = (file for file in history.differing_files(last.commit) if part.covers(file))
-    return next((f"{file} has changed" for file in changed if history.code_differs(last.commit, file)), "")
+    return (file := _changed_file(part, history, last.commit)) and f"{file} has changed"
+
+
+def touched_parts(parts: Mapping[str, Part], history: History, commit: str) -> dict[str, Part]:
+    """Return the parts that cover a change since this commit."""
+    return {name: part for name, part in parts.items() if _changed_file(part, history, commit)}
+
+
+def _changed_file(part: Part, history: History, commit: str) -> str:
+    covered = filter(part.covers, history.differing_files(commit))
+    return next((file for file in covered if history.code_differs(commit, file)), "")
 
 
 def next_seed(last: Entry | None) -> int:
