@@ -514,3 +514,35 @@ async def test_standby_in_a_host_of_an_older_release_gets_no_second_instance(tmp
         node.own_writer.close()  # the host has crashed
         await until(lambda: bool(node.told_to_end))
         assert "d" not in node.loop._replicas._states, "so the new host opens it"
+
+
+async def server_is_searched_before_its_stop(node: Node) -> asyncio.Event:
+    """Adopt a group that must stop. The search ends when the event is set."""
+    searched = asyncio.Event()
+    node.fleet.search_before_stop = lambda resource: searched.wait() if resource == "server" else None
+    await node.adopt()
+    await pass_time(1.0)
+    assert node.commands == [TakeOffline("server", 5, "moved", to=1)]
+    assert stops(node) == []
+    return searched
+
+
+def stops(node: Node) -> list[type]:
+    return [type(one) for one in node.heard if isinstance(one, channel.Offline | channel.Terminate)]
+
+
+async def test_resource_stops_only_after_the_search_for_its_open_files(tmp_path: Path) -> None:
+    async with restarted(tmp_path, BOTH, STOPS) as node:
+        searched = await server_is_searched_before_its_stop(node)
+        searched.set()
+        await until(lambda: stops(node) == [channel.Offline])
+
+
+async def test_next_command_does_not_wait_for_the_search_and_does_not_overtake_the_stop(tmp_path: Path) -> None:
+    async with restarted(tmp_path, BOTH, STOPS) as node:
+        searched = await server_is_searched_before_its_stop(node)
+        node.fleet.send_command(ForceOffline("server", 5))
+        await until(lambda: len(stops(node)) == 2)
+        searched.set()
+        await pass_time(1.0)
+        assert stops(node) == [channel.Offline, channel.Terminate]

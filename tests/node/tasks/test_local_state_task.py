@@ -178,3 +178,25 @@ async def test_owner_records_a_data_file_and_forgets_it_when_it_is_disposable(tm
             await task.run_round()
             await world.caught_up()
             assert world.view.local_state == {}
+
+
+async def test_file_that_has_got_its_first_data_since_the_last_round_is_found_before_the_stop(tmp_path, disk):
+    async with faces_world(tmp_path) as world:
+        await make_group(world)
+        program = {"command_line": sys.executable, "user": "root"}
+        made = await make_resource(world, "server", type="generic_application", properties=program)
+        await world.assign("web", 1)
+        await world.report_states("web", {"server": "online"})
+        context = GivenContext(world.view, world.store, root=tmp_path)
+        task = LocalStateTask(context)
+        with holding(disk, {"sales.db": "w+"}) as pid:
+            context.file_paths.handles.parent.mkdir(parents=True, exist_ok=True)
+            HandleRegistry(context.file_paths.handles, "boot").add(ProcessHandle(pid, 0), "shared", made.id)
+            await task.run_round()
+            await world.caught_up()
+            assert world.view.local_state == {}
+            (disk / "sales.db").write_text("the first sale")
+            await task.search_before_stop(made.id)
+            await world.caught_up()
+        assert names(world.view.local_state[made.id].record.paths, disk) == ["sales.db"]
+        assert task.search_before_stop(made.id) is None, "its group stays here anyway"

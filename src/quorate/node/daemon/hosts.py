@@ -80,6 +80,9 @@ class HostConnections:
         self._group: asyncio.TaskGroup | None = None
         self.save_last_changes: Callable[[ResourceSpec], Awaitable[str]] | None = None
         """The hook that saves a stopped resource's checkpoints before its stop is reported."""
+        self.search_before_stop: Callable[[str], Awaitable[None] | None] = lambda _: None
+        """The hook that looks at a resource while it still runs. It returns None if the stop need not wait."""
+        self._delayed_stops: dict[str, TakeOffline] = {}
         self.handle_program_request: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
         """The handler of programs' requests. It gets the name of the program's resource host."""
         self.locks = ResourceLockTable()
@@ -151,6 +154,21 @@ class HostConnections:
 
     def send_command(self, command: Command) -> None:
         """Route a resource command to the resource host that runs the resource."""
+        resource = command.resource if isinstance(command, TakeOffline | ForceOffline) else command.spec.id
+        if (earlier := self._delayed_stops.pop(resource, None)) is not None:
+            self._send(earlier)  # the host must get the commands in their order
+        elif isinstance(command, TakeOffline) and (search := self.search_before_stop(resource)) is not None:
+            self._delayed_stops[resource] = command
+            _ = self._spawn(self._stop_after(search, command), f"stop of {resource}")
+            return
+        self._send(command)
+
+    async def _stop_after(self, search: Awaitable[None], command: TakeOffline) -> None:
+        await search
+        if self._delayed_stops.get(command.resource) is command:
+            self._send(self._delayed_stops.pop(command.resource))
+
+    def _send(self, command: Command) -> None:
         match command:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart

@@ -124,6 +124,8 @@ class Daemon:
             quorum=self._quorum,
         )
         self._hosts.save_last_changes = self._background.checkpoints.save_last_changes
+        if context.file_paths.owns_machine:
+            self._hosts.search_before_stop = self._background.local_state.search_before_stop
         self._hosts.handle_program_request = ProgramRequestHandler(
             context, api.types, self._hosts.locks, self._hosts.all_reported
         ).handle

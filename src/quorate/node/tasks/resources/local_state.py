@@ -10,7 +10,7 @@ import contextlib
 import json
 import math
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Awaitable, Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -51,6 +51,7 @@ SEARCH_INTERVAL_S: Final = 60.0
 INTERVAL_FACTOR: Final = 3
 DECLARATIONS_INTERVAL_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
+MAX_STOP_DELAY_S: Final = 2.0
 _SEARCH_ERRORS: Final = (OSError, DiskNotResponding, systemd.SystemdFailed)
 
 
@@ -107,6 +108,33 @@ class LocalStateTask:
             except (*_SEARCH_ERRORS, StoreError) as problem:
                 log.retry("local state", detail=f"the search for data on this node's own disk waits: {problem}")
         return min([now_s + DECLARATIONS_INTERVAL_S, *(one.due_s - SETTLE_S for one in self._watches.values())])
+
+    def search_before_stop(self, own: str) -> Awaitable[None] | None:
+        """Return a last search of the open files of a resource, or None if it needs none.
+
+        The last round can be a minute old, and after the stop nothing shows which files the service has used.
+        """
+        view = self._context.view
+        spec, known = view.resources.get(own), view.local_state.get(own)
+        if spec is None or not may_have_local_state(view, spec.record):
+            return None
+        return self._search_open_files(own) if known is None else None
+
+    async def _search_open_files(self, own: str) -> None:
+        # The declarations would need other programs, so they count only as far as a round has read them.
+        earlier, disk = self._watches.get(own), DiskExecutor("a disk", SEARCH_TIMEOUT_S)
+        run = (
+            earlier.run
+            if earlier is not None and earlier.run.is_online
+            else _Run(0, 0, is_online=True, since_s=math.inf)
+        )
+        watch = _Watch(run, disk, declared=earlier.declared if earlier is not None else [], declared_until_s=math.inf)
+        try:
+            async with asyncio.timeout(MAX_STOP_DELAY_S):
+                handles, mounts = await in_thread(_read_machine, self._context.file_paths.handles)
+                await self._update(own, watch, handles.get(own, []), mounts)
+        except (*_SEARCH_ERRORS, StoreError) as problem:
+            log.retry("local state", detail=f"a resource stops without a last search for its data: {problem!r}")
 
     def _watch(self, own: str, run: _Run) -> _Watch:
         if (watch := self._watches.get(own)) is not None and watch.run == run:
