@@ -73,3 +73,14 @@ def test_revert_does_not_bring_such_a_service_back(line, nodes, tmp_path):
     line("resource", "delete", "mail/server")
     deletion = nodes.worlds[0].view.last_specified.revision
     assert "local_state_refused" in line("history", "revert", str(deletion), status=2)
+
+
+@pytest.mark.needs("ocf", "redis")
+def test_replicated_redis_agent_needs_an_append_only_file_unless_it_is_a_cache(line, tmp_path):
+    (config := tmp_path / "redis.conf").write_text(f"appendonly no\ninclude {tmp_path}/*.more\n")
+    add = ("--type", "ocf-replicated:heartbeat:redis", f"config={config}", "--no-start", "--ignore-agent")
+    assert "disposable_data=true" in line("add", "keys", *add, status=2)
+    line("add", "cache", *add, "disposable_data=true")
+    assert "redis_agent_not_durable" in line("resource", "set", "cache/server", "disposable_data=false", status=2)
+    (tmp_path / "a.more").write_text('APPENDONLY "yes"\n')
+    line("add", "keys", *add, "port=6380")

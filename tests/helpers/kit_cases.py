@@ -27,6 +27,8 @@ class Case:
     member: str = ""
     """For a family: the rest of the name of one of its types."""
     properties: Mapping[str, PropertyValue] = field(default_factory=dict)
+    options: tuple[str, ...] = ()
+    """More options of `resource create`."""
     in_memory: bool = False
     """True if the type reaches its node only through facilities whose fakes can respond to it."""
     preparation: str = ""
@@ -185,6 +187,7 @@ CASES: Final = {
         properties={"config": f"{REDIS_DIRECTORY}/redis.conf"},
         # A power loss can leave zeros in an append-only file. The agent does not remove them, so Redis would not start.
         preparation=REDIS_FOR_AGENT.replace("appendonly yes", "appendonly no"),
+        options=("--set", "disposable_data=true"),
         clients=_redis_clients(REDIS),
     ),
 }
@@ -214,7 +217,7 @@ def prepare(lab: Lab, machine: Machine, commands: str) -> None:
 
 def options_of(name: str, directory: Path) -> list[str]:
     """Return the options that set the properties of a case."""
-    options: list[str] = []
+    options = list(BY_TYPE[name].options)
     for key, value in BY_TYPE[name].properties.items():
         definition = find_manifest(name).find(key)
         assert definition is not None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import re
 import shlex
 from collections.abc import Iterator, Mapping
@@ -13,6 +14,7 @@ from quorate.files.paths import read_head
 from quorate.model.resources.local_state import (
     DATA_PARAMETER_BY_AGENT,
     REDIS_AGENT,
+    REPLICATED_REDIS_AGENT,
     StatePath,
     is_in_transient_directory,
     is_transient,
@@ -28,7 +30,9 @@ PODMAN_TIMEOUT_S: Final = 5.0
 STATE_DIRECTORY: Final = "/var/lib"
 _REDIS_CONFIGURATIONS: Final = ("/etc/redis.conf", "/etc/redis/redis.conf")
 """Where the agent looks by default."""
+_REDIS_DUMP: Final = "/dump.rdb"
 _MAX_CONFIGURATION_BYTES: Final = 1 << 20
+_MAX_INCLUDE_DEPTH: Final = 3
 _UNIT_PROPERTIES: Final = (
     "StateDirectory",
     "DynamicUser",
@@ -52,8 +56,13 @@ async def declared_state(type_name: str, values: Mapping[str, PropertyValue]) ->
     elif type_name in DATA_PARAMETER_BY_AGENT:
         name, default = DATA_PARAMETER_BY_AGENT[type_name]
         found.append(_declared(str(values.get(name) or default)))
-    elif type_name == REDIS_AGENT:
-        found += map(_declared, await in_thread(_redis_directory, str(values.get("config") or "")))
+    elif type_name in {REDIS_AGENT, REPLICATED_REDIS_AGENT}:
+        settings = await in_thread(_redis_settings, str(values.get("config") or ""))
+        if type_name == REDIS_AGENT:
+            found.append(_declared(settings.get("dir", "")))
+        elif settings and settings.get("appendonly", "").lower() != "yes":
+            # Replicas bring the data to the next node. But a primary that is alone has its writes only in memory.
+            found.append(_declared(_REDIS_DUMP))
     return [one for one in found if one.path.startswith("/") and not is_in_transient_directory(one.path)]
 
 
@@ -61,12 +70,19 @@ def _declared(path: str) -> StatePath:
     return StatePath(path=path.rstrip("/"), evidence="declared")
 
 
-def _redis_directory(config: str) -> list[str]:
+def _redis_settings(config: str, depth: int = 0) -> dict[str, str]:
+    """Return the last value of each directive in a configuration of Redis; nothing if it cannot be read."""
+    found = dict[str, str]()
     for path in [config] if config else _REDIS_CONFIGURATIONS:
         with contextlib.suppress(OSError):
             text = read_head(path, _MAX_CONFIGURATION_BYTES).decode(errors="replace")
-            return re.findall(r"""(?im)^\s*dir\s+["']?(.*?)["']?\s*$""", text)[-1:]
-    return []
+            for name, value in re.findall(r"""(?m)^\s*([\w-]+)[ \t]+["']?(.*?)["']?\s*$""", text):
+                found[name.lower()] = value
+                is_included = name.lower() == "include" and depth < _MAX_INCLUDE_DEPTH
+                for other in sorted(glob.glob(value)) if is_included else ():  # noqa: PTH207 - the pattern is absolute
+                    found |= _redis_settings(other, depth + 1)
+            break
+    return found
 
 
 def unit_state(settings: Mapping[str, str]) -> Iterator[StatePath]:
