@@ -32,7 +32,7 @@ def of_release(release):
 def test_stored_names_and_defaults_are_those_of_the_release(release):
     found = "".join(f"{line}\n" for line in of_release(release) if not place_of(line, EXPLAINED))
     assert not found, (
-        f"{found}keep the stored name with field(name=...), and keep the default: write the new value into new records instead."
+        f"{found}Keep the stored name with field(name=...). Keep the default, and write the new value into new records."
         " If you renamed a class, tell tests/helpers/frozen/records.py. A migration goes into EXPLAINED with its test"
     )
 

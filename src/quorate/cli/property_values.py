@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Final, NoReturn
 
-from quorate.cli.secret_files import read_secret_entries
 from quorate.cli.session import Session, parse_pairs
 from quorate.model.common_properties import PROPERTY_SCHEMAS, find_common_property
 from quorate.model.common_properties.parsing import value_from_text
@@ -17,6 +16,7 @@ from quorate.model.resources.node_overrides import override_property_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.schema import api
 from quorate.schema.changes import PropertyChange
+lazy from quorate.cli.secret_files import read_secret_entries
 
 PropertyLookup = Callable[[str], PropertyDefinition | None]
 CHANGE_OPERATIONS: Final = {

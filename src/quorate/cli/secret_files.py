@@ -12,11 +12,11 @@ from collections.abc import Callable
 import click
 
 from quorate.cli import prompts
-from quorate.cli.input_files import describe_file, read_text
 from quorate.cli.session import parse_pairs, refuse_options
-from quorate.client.backups import key_for_restore
 from quorate.model.backup.archive import Backup
 from quorate.model.problems import Refused, error
+lazy from quorate.cli.input_files import describe_file, read_text
+lazy from quorate.client.backups import key_for_restore
 
 
 def read_secret(option: str, path: str) -> list[str]:

@@ -82,7 +82,7 @@ def test_end_of_the_quarantine_is_proposed_for_a_node_in_quarantine() -> None:
 
 def test_version_of_the_other_nodes_is_proposed_for_a_node_with_another_release() -> None:
     cluster, text = (
-        without_third(asks=True, release=7),
+        without_third(asks=True, release=PROTOCOL_RELEASE + 2),
         "install the same version of Quorate on node n3 as on the other nodes",
     )
     assert steps(cluster) == (text,)
