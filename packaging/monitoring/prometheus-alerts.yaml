@@ -60,8 +60,8 @@ groups:
         expr: sum by (cluster, group, resource) (increase(quorate_resource_restarts_total[1h])) > 2.5
         labels: {severity: warning}
         annotations:
-          summary: Resource {{ $labels.resource }} has failed and started again several times in the last hour.
-          next_step: See its last failure with "quorate resource show {{ $labels.resource }}".
+          summary: Resource {{ $labels.group }}/{{ $labels.resource }} has failed and started again several times in the last hour.
+          next_step: See its last failure with "quorate resource show {{ $labels.group }}/{{ $labels.resource }}".
 
       - alert: QuorateCommitsWait
         expr: max by (cluster, group) (quorate_cluster_commits_wait) == 1

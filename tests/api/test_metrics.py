@@ -144,6 +144,13 @@ def test_each_alert_rule_notices_its_problem_and_nothing_else() -> None:
     assert names == set(re.findall(r"\n\| `(Quorate\w+)", PAGE.read_text()))
 
 
+def test_alert_rules_name_a_resource_with_its_group() -> None:
+    """`quorate add` calls the resource of each service `server`, so a command refuses that name alone."""
+    named = re.findall(r"(\{\{ \$labels\.group \}\}/)?\{\{ \$labels\.resource \}\}", ALERTS.read_text())
+    assert named
+    assert all(named)
+
+
 @pytest.mark.needs("prometheus")
 @pytest.mark.slow
 async def test_prometheus_gets_data_for_each_query_of_the_dashboard_and_the_alert_rules(
