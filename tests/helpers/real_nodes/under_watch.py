@@ -29,7 +29,8 @@ PREFERRED_NODE = "node2"
 """The preferred owner. The group returns to it by itself, so that every test finds it there."""
 
 LATER_GROUP = "later"
-TIMEOUT_S = 20.0
+TIMEOUT_S = 60.0
+"""Only a guard against hangs. It must outlast the start of a node, and the 30 s that a failback waits for readiness."""
 
 INTERRUPTION_MS = 250.0
 """The shortest gap in the record that counts as an interruption, even without a failed probe. It is a third of the

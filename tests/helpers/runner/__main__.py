@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
+import os
+import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
@@ -28,7 +30,9 @@ COVERAGE: Final = ROOT / "build/coverage"
 ANY_ORDER: Final = ("--dist", "worksteal")
 FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durations=12")
 WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)")
-WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
+WITH_NODES: Final = (*FILE_BY_FILE, "-m", "(root or etcd) and not soak")
+SLOW_MACHINE_S: Final = 1.5
+"""The CPU time for loading the daemon above which a machine counts as slow. It is usually about 1 s."""
 
 
 @click.command()
@@ -150,9 +154,21 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
     if not plan.with_nodes:
         without_nodes(run)
         return
+    options = ("-n", str(_clusters_at_once(run)), *WITH_NODES)
     with _in_background(run, without_nodes):  # real nodes wait for a third of their time
-        run.tests("tests with real etcd, namespaces and nodes", WITH_NODES, paths or plan.with_nodes, as_root=True)
+        run.tests("tests with real etcd, namespaces and nodes", options, paths or plan.with_nodes, as_root=True)
     run.check_promises()
+
+
+def _clusters_at_once(run: Run) -> int:
+    """Return 1 on two slow cores: the idle nodes of two clusters would take most of them, and starve the tests."""
+    program = "import time, quorate.node.daemon.main; print(time.process_time())"
+    # The first start compiles the libraries.
+    took_s = min(float(subprocess.check_output((sys.executable, "-c", program))) for _ in range(2))
+    if took_s <= SLOW_MACHINE_S or (os.process_cpu_count() or 1) > 2:
+        return 2
+    run.say(f"\nThis machine is slow: loading the daemon takes {took_s:.1f} s. Only one cluster runs at a time.")
+    return 1
 
 
 def _list_parts(parts: dict[str, soak.Part], record: dict[str, soak.Entry]) -> None:
@@ -215,7 +231,7 @@ def _measure_coverage(run: Run, plan: Plan) -> None:
         run.tests("tests without root and etcd", WITHOUT_NODES, environment=variables, plugins=("runner.measuring",))
         alone = branch_coverage.measured(ROOT, [*data.iterdir()], COVERAGE / "without-nodes.txt")
         data.chmod(0o777)  # some processes of a node give up root
-        options = (*WITH_NODES, "--timeout=900")
+        options = ("-n", "2", *WITH_NODES, "--timeout=900")
         run.tests("tests with real nodes", options, plan.with_nodes, environment={DIRECTORY: directory}, as_root=True)
         together = branch_coverage.measured(ROOT, [*data.iterdir()], COVERAGE / "with-nodes.txt")
     floors = branch_coverage.read_floors(ROOT)
