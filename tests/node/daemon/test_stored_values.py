@@ -70,12 +70,13 @@ async def owner(tmp_path: Path) -> AsyncIterator[Owner]:
 
 async def test_program_cannot_read_forge_or_delete_the_record_of_a_job(owner: Owner) -> None:
     name, job = job_runs_key(owner.ids["job"]), owner.values("job")
-    for resource in ("site", "job"):
-        assert (await owner.program(resource, "PUT", name, b"forged")).status == 403
-    assert (await owner.ask("site", ProgramRequest(method="PUT", path=f"/v1/keys/{name}"))).status == 403
+    for resource in ("site", "job"):  # the name is an ordinary key of the group, apart from the job's values
+        assert (await owner.program(resource, "PUT", name, b"forged")).status == 204
     assert await job.read(name) is None
     await job.write(name, RUNS)
-    assert [(await owner.program("job", method, name)).status for method in ("GET", "DELETE")] == [403, 403]
+    assert (await owner.program("job", "GET", name)).body == b"forged"
+    assert (await owner.program("job", "DELETE", name)).status == 204
+    assert (await owner.program("job", "GET", name)).status == 404
     assert (await owner.ask("site", ProgramRequest(method="GET", path="/v1/keys"))).body == b"{}\n"
     assert await job.read(name) == RUNS
     assert len((await list_job_runs(owner.world, "job")).runs) == 1

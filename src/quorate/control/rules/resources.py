@@ -106,7 +106,7 @@ def _check(plan: Plan, before: ResourceSpec | None, after: ResourceSpec) -> Iter
     if before is None or old != after.properties:
         yield from (*_address_problems(view, manifest, after), *disk_conflict_problems(plan, before, after))
         yield from (*_database_conflicts(plan, manifest, after), *_shared_value_problems(plan, manifest, after, old))
-        yield from unsafe_value_problems(manifest, before, after) if not plan.restores else ()
+        yield from unsafe_value_problems(view, manifest, before, after) if not plan.restores else ()
         yield from _loopback_warnings(view, after) if after.is_replicated else ()
         yield from stale_check_warnings(view, before, after) if before is not None else ()
     yield from _unused_replica_setting_warnings(manifest, changed_properties(before, after))

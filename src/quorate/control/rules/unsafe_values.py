@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
 from quorate.model.resources.node_overrides import override_property_name
@@ -26,7 +27,9 @@ _IMAGE_WITH_VERSION: Final = re.compile(r".*:(?!latest$)[^:/]+|[0-9a-f]{12,64}")
 """A name with a tag or a digest, or an image ID."""
 
 
-def unsafe_value_problems(manifest: Manifest, before: ResourceSpec | None, after: ResourceSpec) -> Iterator[Problem]:
+def unsafe_value_problems(
+    view: ClusterView, manifest: Manifest, before: ResourceSpec | None, after: ResourceSpec
+) -> Iterator[Problem]:
     """Yield an error for each unsafe value that `before` does not have."""
     if _takes_over_without_access(after) and not (before is not None and _takes_over_without_access(before)):
         yield error("take_over_without_access", where="properties.access")
@@ -37,7 +40,9 @@ def unsafe_value_problems(manifest: Manifest, before: ResourceSpec | None, after
         if (after.type, name) == ("container", "image") and new and not _IMAGE_WITH_VERSION.fullmatch(new[0]):
             yield error("image_without_version", where=where, image=quote_name(new[0]))
         if (place := _secret_place(manifest, name)) and any(any(passwords_in_text(text)) for text in new):
-            yield error("password_in_value", where=where, property=name, resource=after.name, secret=place)
+            yield error(
+                "password_in_value", where=where, property=name, resource=view.resource_name(after), secret=place
+            )
 
 
 def _takes_over_without_access(spec: ResourceSpec) -> bool:
