@@ -58,7 +58,8 @@ class Draw(random.Random):
                 entry = {"type": "postgresql", "properties": {"port": port, "data_directory": f"/srv/{port}"}}
                 entry |= self.settings(never_primary_nodes=["node3"], asynchronous_nodes=["node2"])
             else:
-                entry |= self.settings(possible_owners=self.some(NODES), checkpoints=self.some(("/srv/a", "/srv/b")))
+                paths = [f"/srv/{name}-{port}/{file}" for file in "ab"]  # two resources may not share one
+                entry |= self.settings(possible_owners=self.some(NODES), checkpoints=self.some(paths))
             entry |= self.settings(restart_threshold=self.randint(1, 5), starts_after=self.some([*made]))
             entry |= self.settings(pending_timeout_ms=self.choice((5000, 180_000)))
             made[name] = entry | {"depends_on": self.expression([*made])}

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import glob
 import re
 import shlex
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
@@ -23,6 +23,7 @@ from quorate.model.resources.local_state import (
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_name_of_type
 from quorate.resources import container_volumes, domain_definition
+from quorate.runtime import file_status
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 
@@ -79,8 +80,8 @@ def _redis_settings(config: str, depth: int = 0) -> dict[str, str]:
             for name, value in re.findall(r"""(?m)^\s*([\w-]+)[ \t]+["']?(.*?)["']?\s*$""", text):
                 found[name.lower()] = value
                 is_included = name.lower() == "include" and depth < _MAX_INCLUDE_DEPTH
-                for other in sorted(glob.glob(value)) if is_included else ():  # noqa: PTH207 - the pattern is absolute
-                    found |= _redis_settings(other, depth + 1)
+                for other in sorted(file_status.glob(Path("/"), value.lstrip("/"))) if is_included else ():
+                    found |= _redis_settings(str(other), depth + 1)
             break
     return found
 
