@@ -23,6 +23,8 @@ from types import FrameType
 from typing import Any, override
 
 FINDINGS = "QUORATE_TEST_HIDDEN_FAULTS"
+SLOWDOWN = "QUORATE_TEST_SLOWDOWN"
+"""`./test` sets this variable on a slow machine."""
 LONGEST_CALLBACK_S = 0.5
 """The sentinel kills a daemon that makes no progress for about a second."""
 
@@ -35,8 +37,8 @@ _DIRECTORIES_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate
 
 
 def slowdown() -> int:
-    """Return how many times longer Python code can take in this thread, because its coverage is measured."""
-    return 1 if sys.gettrace() is None else 5
+    """Return how many times longer Python code can take in this thread: on a slow machine, or under coverage."""
+    return int(os.environ.get(SLOWDOWN, "1")) * (1 if sys.gettrace() is None else 5)
 
 
 def _note(finding: str) -> None:

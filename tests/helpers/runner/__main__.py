@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime as dt
+import math
 import os
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 import click
+from in_every_process.loop_watch import SLOWDOWN
 from in_every_process.process_coverage import DIRECTORY
 from in_soak import SEED_VARIABLE
 from needs import Plan
@@ -143,6 +145,7 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
     """Run the tests below these paths. Without paths, run all tests and all checks."""
     if (plan := run.set_up("not soak", paths, as_root=True)) is None:
         return
+    is_slow = _measure_slowdown(run) > 1
 
     def without_nodes(other: Run) -> None:
         if not paths:
@@ -154,21 +157,25 @@ def _run_tests(run: Run, paths: tuple[str, ...]) -> None:
     if not plan.with_nodes:
         without_nodes(run)
         return
-    options = ("-n", str(_clusters_at_once(run)), *WITH_NODES)
+    # On two slow cores, the idle nodes of two clusters would take most of the CPU time, and starve the tests.
+    options = ("-n", "1" if is_slow and (os.process_cpu_count() or 1) <= 2 else "2", *WITH_NODES)
     with _in_background(run, without_nodes):  # real nodes wait for a third of their time
         run.tests("tests with real etcd, namespaces and nodes", options, paths or plan.with_nodes, as_root=True)
     run.check_promises()
 
 
-def _clusters_at_once(run: Run) -> int:
-    """Return 1 on two slow cores: the idle nodes of two clusters would take most of them, and starve the tests."""
+def _measure_slowdown(run: Run) -> int:
+    """Return how many times slower than usual this machine is, and scale the tests' limits of CPU time by that."""
     program = "import time, quorate.node.daemon.main; print(time.process_time())"
     # The first start compiles the libraries.
     took_s = min(float(subprocess.check_output((sys.executable, "-c", program))) for _ in range(2))
-    if took_s <= SLOW_MACHINE_S or (os.process_cpu_count() or 1) > 2:
-        return 2
-    run.say(f"\nThis machine is slow: loading the daemon takes {took_s:.1f} s. Only one cluster runs at a time.")
-    return 1
+    if took_s <= SLOW_MACHINE_S:
+        return 1
+    os.environ[SLOWDOWN] = str(factor := math.ceil(took_s))
+    run.say(
+        f"\nThis machine is slow: loading the daemon takes {took_s:.1f} s. Limits of CPU time count {factor} times."
+    )
+    return factor
 
 
 def _list_parts(parts: dict[str, soak.Part], record: dict[str, soak.Entry]) -> None:
