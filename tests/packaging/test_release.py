@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from real_nodes.built_packages import ROOT, locked_tool, output_of
-from runner.soak import RECORD
+from runner.soak import RECORD, read_parts
 
 from quorate.model.cluster.versions import VERSION
 
@@ -19,6 +19,7 @@ pytestmark = [
     pytest.mark.needs("release", "package-lint", "git"),
 ]
 
+PASS = '{"part":"%s","date":"","commit":"%s","result":"passed","seconds":1,"seed":1,"passed":1}'
 TRIAL = """
 import importlib, pkgutil, ssl, sys, zoneinfo, quorate
 for module in pkgutil.walk_packages(quorate.__path__, "quorate."):
@@ -48,7 +49,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         sed -i 's/is the commit `[0-9a-f]*`/is the commit `previous`/' CHANGELOG.md
         commit() {{ git -c user.name=test -c user.email=test@localhost commit -qam "$@"; }}
         git init -q; git add .; commit previous; git tag previous; commit soaked --allow-empty
-        sed -Ei 's/"commit":"[^"]*","result":"[a-z]*"/"commit":"'$(git rev-parse HEAD)'","result":"passed"/' {RECORD}
+        for part in {" ".join(read_parts(ROOT))}; do printf '{PASS}\\n' $part $(git rev-parse HEAD); done >{RECORD}
         commit release
         git tag v{VERSION}
         ln -s {ROOT}/.venv .; mkdir build; ln -s {ROOT}/build/inputs build
