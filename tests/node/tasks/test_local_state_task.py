@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import pwd
 import subprocess
 import sys
 import tempfile
@@ -32,10 +33,13 @@ from quorate.wire.handles import ProcessHandle
 def disk():
     """A directory on this machine's own disk. Those of pytest are temporary, so nothing in them is state."""
     (build := Path(__file__).resolve().parents[3] / "build").mkdir(exist_ok=True)
-    if is_transient(str(build)) or mount_of(str(build), list(all_mounts())).type not in LOCAL_FILE_SYSTEMS:
-        pytest.skip("the repository is not on a local disk")
-    with tempfile.TemporaryDirectory(dir=build, prefix="disk") as made:
-        yield Path(made)
+    for place in (str(build), pwd.getpwuid(os.geteuid()).pw_dir):  # the repository can be below /tmp
+        is_local = mount_of(place, list(all_mounts())).type in LOCAL_FILE_SYSTEMS
+        if is_local and not is_transient(place) and os.access(place, os.W_OK):
+            with tempfile.TemporaryDirectory(dir=place, prefix="disk") as made:
+                yield Path(made)
+            return
+    pytest.skip("neither the repository nor the home directory is on a local disk")
 
 
 @contextlib.contextmanager
