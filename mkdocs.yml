@@ -13,8 +13,6 @@ validation:
   absolute_links: warn
   unrecognized_links: warn
   anchors: warn
-not_in_nav: |
-  /decisions/
 nav:
   - index.md
   - Getting started:
@@ -120,7 +118,14 @@ nav:
       - explanation/recovery.md
       - explanation/light-witness.md
       - explanation/threats.md
-  - For contributors:
-      - contributing.md
-      - decisions/README.md
+  - Internals:
+      - internals/leases.md
+      - internals/quorum.md
+      - internals/groups.md
+      - internals/replication.md
+      - internals/isolation.md
+      - internals/changes.md
+      - internals/upgrades.md
+      - internals/dependencies.md
+      - internals/testing.md
       - howto/simulate.md

@@ -1,4 +1,4 @@
-"""Measure what clients notice while nodes replace their programs, one after the other (decision 0194).
+"""Measure what clients notice while nodes replace their programs, one after the other.
 
     sudo .venv/bin/python bench/upgrade.py [--count 100] [--loops 4] [--profile default|fast] [--ordinary]
 

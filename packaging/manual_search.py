@@ -10,7 +10,7 @@ from typing import Final
 
 from mkdocs.config.defaults import MkDocsConfig
 
-FOR_CONTRIBUTORS: Final = ("contributing/", "decisions/", "howto/simulate/")
+FOR_CONTRIBUTORS: Final = ("internals/", "howto/simulate/")
 CONTENTS: Final = ""
 COMMANDS: Final = "reference/commands/"
 MESSAGES: Final = "reference/messages/"

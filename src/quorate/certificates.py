@@ -1,4 +1,4 @@
-"""Parse DER certificates with the `cryptography` library (decision 0227).
+"""Parse DER certificates with the `cryptography` library.
 
 The library is imported lazily, because the slow import would delay the daemon's first lease renewal. Call
 `preload_cryptography` in a thread, so that the import does not block an event loop later.

@@ -1,4 +1,4 @@
-"""A light witness is opened with an address and a credentials file; errors in the file are reported (decision 0036)."""
+"""A light witness is opened with an address and a credentials file; errors in the file are reported."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A previous owner can write on no path, at whatever moment it is suspended (decision 0264).
+"""A previous owner can write on no path, at whatever moment it is suspended.
 
 Each test stops one node before one of its steps, lets the other node do all its work, and continues. It does so for
 every step, and for every set of cables that are pulled. The checker only tries to write.

@@ -1,4 +1,4 @@
-"""Find the processes that must die before the waiting writes of a Replicated Disk may end (decision 0267, rule 7)."""
+"""Find the processes that must die before the waiting writes of a Replicated Disk may end (its rule 7)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks and labels from the command line: bad input, what people see, undo, files and backups (decision 0252)."""
+"""Checks and labels from the command line: bad input, what people see, undo, files and backups."""
 
 from __future__ import annotations
 

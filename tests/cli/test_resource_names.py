@@ -1,4 +1,4 @@
-"""Two groups have resources with the same names, and every way to a resource finds the right one (decision 0245)."""
+"""Two groups have resources with the same names, and every way to a resource finds the right one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The guarantees of every light witness: fake, directory, bucket, container (design §3, decisions 0035 and 0036)."""
+"""The guarantees of every light witness: fake, directory, bucket, container (design §3)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The data of a real etcd member are compared with the others: damaged data are found and not trusted (0077)."""
+"""The data of a real etcd member are compared with the others: damaged data are found and not trusted."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Light witnesses in object stores: unsuitable stores, lost and late responses, credentials (decision 0036)."""
+"""Light witnesses in object stores: unsuitable stores, lost and late responses, credentials."""
 
 from __future__ import annotations
 

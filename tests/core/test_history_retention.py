@@ -1,4 +1,4 @@
-"""Test which history entries and tokens are deleted, and when a backup is due (decisions 0073 and 0074)."""
+"""Test which history entries and tokens are deleted, and when a backup is due."""
 
 from __future__ import annotations
 

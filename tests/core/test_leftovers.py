@@ -1,4 +1,4 @@
-"""Which OCF agents a node asks for leftovers, and what it may stop (decision 0208)."""
+"""Which OCF agents a node asks for leftovers, and what it may stop."""
 
 from __future__ import annotations
 

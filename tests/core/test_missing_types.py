@@ -1,4 +1,4 @@
-"""What nodes report about resource types decides who can own a group, and shows different versions (decision 0165)."""
+"""What nodes report about resource types decides who can own a group, and shows different versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which nodes may run a group with a systemd unit, and when the group may start (decision 0162)."""
+"""Which nodes may run a group with a systemd unit, and when the group may start."""
 
 from __future__ import annotations
 

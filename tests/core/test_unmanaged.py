@@ -1,4 +1,4 @@
-"""Which servers outside the cluster prevent a start, and which virtual machines are stopped (decision 0298)."""
+"""Which servers outside the cluster prevent a start, and which virtual machines are stopped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The clock of all event loops in a test process. It makes timeouts independent of the machine (decision 0228).
+"""The clock of all event loops in a test process. It makes timeouts independent of the machine.
 
 - Time in which the test waits for a CPU does not count. This includes its threads and its child processes.
 - `leap` lets a timeout expire at the moment that the test chooses.

@@ -1,4 +1,4 @@
-"""A node that loses its lease stops its OCF agents, so a switch that restarts costs no reboot (decision 0270)."""
+"""A node that loses its lease stops its OCF agents, so a switch that restarts costs no reboot."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Real nodes lose their gateway or their free space. The client machine is the gateway (decision 0252)."""
+"""Real nodes lose their gateway or their free space. The client machine is the gateway."""
 
 from __future__ import annotations
 

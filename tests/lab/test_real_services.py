@@ -1,4 +1,4 @@
-"""The promises with real units and real agents, on three machines with systemd (decisions 0206 to 0208).
+"""The promises with real units and real agents, on three machines with systemd.
 
 Each test removes its group, and leaves all nodes up. Only the last one evicts a node.
 """

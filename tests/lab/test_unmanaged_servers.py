@@ -1,4 +1,4 @@
-"""Administrators start and restart servers by habit, on three machines with systemd (decisions 0298 and 0299)."""
+"""Administrators start and restart servers by habit, on three machines with systemd."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Real nodes continue with the installed release, one after the other, while clients use them (decision 0194)."""
+"""Real nodes continue with the installed release, one after the other, while clients use them."""
 
 from __future__ import annotations
 

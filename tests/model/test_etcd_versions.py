@@ -1,4 +1,4 @@
-"""Which change of its version etcd survives, and which version the refusal names (decision 0246)."""
+"""Which change of its version etcd survives, and which version the refusal names."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Addresses of light witnesses: what they mean, and all errors at once (decision 0036)."""
+"""Addresses of light witnesses: what they mean, and all errors at once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The form of a systemd unit: ended by the kernel, only by its stop commands, or refused (decision 0207).
+"""The form of a systemd unit: ended by the kernel, only by its stop commands, or refused.
 
 `units_of_debian_12.json` has what `systemctl show` prints for the units of Debian's packages, without empty properties.
 """

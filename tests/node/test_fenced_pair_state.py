@@ -1,4 +1,4 @@
-"""The files of a node in a fenced pair never give it a right that it has lost (decision 0471)."""
+"""The files of a node in a fenced pair never give it a right that it has lost."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every built-in type knows its server by its process, and its port by its socket (decisions 0298 and 0299)."""
+"""Every built-in type knows its server by its process, and its port by its socket."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The resource host sees the ports of a resource's processes, and that they hang (decision 0440)."""
+"""The resource host sees the ports of a resource's processes, and that they hang."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A failed check moves groups only if that helps, although the nodes notice everything at different times (0252)."""
+"""A failed check moves groups only if that helps, although the nodes notice everything at different times."""
 
 from __future__ import annotations
 

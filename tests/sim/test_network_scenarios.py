@@ -161,7 +161,7 @@ def test_only_a_majority_runs_as_the_cluster_after_a_partition(nodes: int, who: 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("seed", first(1, range(4)))
 def test_at_least_three_of_five_nodes_stay_up_if_no_node_hears_all_others(seed: int) -> None:
-    """Cuts 1-2, 3-4 and 5-1: if node 1, 3 or 4 leaves, one node hears all the others (docs/decisions/0055)."""
+    """Cuts 1-2, 3-4 and 5-1: if node 1, 3 or 4 leaves, one node hears all the others."""
     world = calm(5, seed)
     scripts.affect(world, world.nodes)
     for one, other in ((1, 2), (3, 4), (5, 1)):

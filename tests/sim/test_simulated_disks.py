@@ -1,4 +1,4 @@
-"""The Replicated Disk loses no acknowledged write, and needs no person, in random runs (decision 0267)."""
+"""The Replicated Disk loses no acknowledged write, and needs no person, in random runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A fenced pair keeps its promises, and the checkers notice each broken rule of decision 0471."""
+"""A fenced pair keeps its promises, and the checkers notice each broken rule."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Simulated nodes replace their programs one after the other, alone and together with other faults (decision 0194)."""
+"""Simulated nodes replace their programs one after the other, alone and together with other faults."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""No process of a node passes its whole environment on (decision 0277). Lint limits who may start a process at all."""
+"""No process of a node passes its whole environment on. Lint limits who may start a process at all."""
 
 from __future__ import annotations
 

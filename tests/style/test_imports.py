@@ -1,6 +1,6 @@
 """Import rules that import-linter cannot check: for modules that may not exist, and for new processes.
 
-pyproject.toml has the contracts between our own packages; docs/decisions/0002 has the reasons for all rules.
+pyproject.toml has the contracts between our own packages; docs/internals/dependencies.md has their exceptions.
 """
 
 from __future__ import annotations

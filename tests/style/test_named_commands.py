@@ -105,14 +105,14 @@ def test_wrong_command_is_found(page: str) -> None:
 
 
 def test_pages_name_only_scripts_and_options_that_exist() -> None:
-    """Decisions and the changelog may name previous ones."""
+    """The changelog may name previous ones."""
     readers = {
         "./demo": "src/quorate/demo/__main__.py",
         "./test": "tests/helpers/runner/__main__.py",
         "bench/all": "bench/all.py",
         "scripts/simulate": "tests/helpers/simulator/command.py",
     }
-    pages = {*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")} - {ROOT / "CHANGELOG.md", *ROOT.glob("docs/decisions/*")}
+    pages = {*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")} - {ROOT / "CHANGELOG.md"}
     call = r"(?<![\w/.])(\./demo|\./test|(?:scripts|packaging|bench)/[\w-]+(?:\.py)?)(?=[\s`])((?: [\w,-]+)*)"
     calls = {found for page in pages for found in re.findall(call, page.read_text())}
     assert ("./demo", " --keep") in calls

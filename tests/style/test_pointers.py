@@ -16,7 +16,7 @@ FILES: Final = [path for directory in ("src", "tests", "bench") for path in (ROO
 HEADING: Final = re.compile(r"^#+ (\d+(?:\.\d+)*)", re.MULTILINE)
 PAGE: Final = re.compile(r"design((?:,? (?:and |to )?§\d+(?:\.\d+)*)+)")
 RULE: Final = re.compile(r"design §4 rules? (\d+)")
-DECISION: Final = re.compile(r"decisions? (0\d{3})")
+PAGE_PATH: Final = re.compile(r"\bdocs/[\w/-]+\.md")
 MODULE: Final = re.compile(r"`([\w-]+/[\w/-]+\.py)")
 PLACE: Final = re.compile(r"`([\w./-]+(?:/[\w.-]*|\.py|\.toml))(?::([\w.]+))?`")
 """A file or directory, and perhaps a name in the file: `core/authority/lease.py:Lease.tick`."""
@@ -36,12 +36,11 @@ def test_every_pointer_to_a_section_leads_to_an_existing_section() -> None:
     assert not [f"{path.relative_to(ROOT)}: §{section}" for path, section in pointers if section not in sections]
 
 
-def test_every_rule_and_decision_that_the_code_names_exists() -> None:
+def test_every_rule_and_page_that_the_code_names_exists() -> None:
     rules = set(re.findall(r"^(\d+)\. \*\*", (DOCS / "explanation/design.md").read_text(), re.MULTILINE))
-    decisions = {path.name[:4] for path in (DOCS / "decisions").glob("0*.md")}
     texts = [" ".join(path.read_text().split()) for path in FILES]
     assert set(chain.from_iterable(map(RULE.findall, texts))) <= rules
-    assert set(chain.from_iterable(map(DECISION.findall, texts))) <= decisions
+    assert not [page for page in chain.from_iterable(map(PAGE_PATH.findall, texts)) if not (ROOT / page).exists()]
 
 
 def test_every_module_that_a_page_names_exists() -> None:

@@ -163,7 +163,7 @@ KNOWN_IN_THE_UNIT = {
         "OOMScoreAdjust",
     ),  # programs inherit these settings, but lose no right by them
 }
-"""These settings create no mount namespace, and take no right from programs of resources (decision 0153)."""
+"""These settings create no mount namespace, and take no right from programs of resources."""
 
 
 def test_systemd_unit_takes_no_rights_from_programs_of_resources() -> None:

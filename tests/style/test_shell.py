@@ -1,4 +1,4 @@
-"""All shell code is in files, and shellcheck finds nothing in them (decision 0309)."""
+"""All shell code is in files, and shellcheck finds nothing in them."""
 
 from __future__ import annotations
 

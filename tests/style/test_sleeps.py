@@ -1,4 +1,4 @@
-"""No test sleeps for a fixed time, because a slow machine does less in that time (decision 0228)."""
+"""No test sleeps for a fixed time, because a slow machine does less in that time."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@ The node CA signs the certificates of etcd and of the REST server. A separate us
 clients, so etcd does not accept those. Certificates carry no permissions: the cluster database assigns permissions to
 public keys (`control.execution.access`).
 
-Each replicated resource, such as PostgreSQL, has a CA of its own that grants no access to the cluster (decision 0225).
+Each replicated resource, such as PostgreSQL, has a CA of its own that grants no access to the cluster.
 """
 
 from __future__ import annotations

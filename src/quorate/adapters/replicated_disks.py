@@ -1,4 +1,4 @@
-"""Take down a DRBD device, even while writes are blocked by an unreachable peer (decision 0267).
+"""Take down a DRBD device, even while writes are blocked by an unreachable peer.
 
 The device cannot be unmounted until I/O is resumed. But resuming could acknowledge writes that the new primary never
 received. So this module first kills all processes that use the device.

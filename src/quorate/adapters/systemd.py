@@ -1,4 +1,4 @@
-"""Query, start and stop systemd units with `systemctl` (decision 0162).
+"""Query, start and stop systemd units with `systemctl`.
 
 Root reaches systemd through its private socket, so this also works without D-Bus.
 """

@@ -1,7 +1,7 @@
 """Limits the load that one API caller can put on the daemon, and cancels requests on disconnect.
 
 Each caller has limits on requests, threads and CPU time. Very expensive requests run in a separate worker process with
-its own limits (decision 0301).
+its own limits.
 """
 
 from __future__ import annotations

@@ -162,7 +162,7 @@ VIEWER_DRY_RUNS: Final = frozenset({
     api.START_GROUP, api.STOP_GROUP, api.MOVE_GROUP, api.DRAIN_NODE, api.RESUME_NODE, api.STOP_NODE, api.RESTART_NODE,
     api.APPLY_BATCH,  # each of its changes needs the role of its own preview
 })  # fmt: skip
-"""The changes that a viewer may preview. Like the forecast, they only reveal where groups would go (decision 0223)."""
+"""The changes that a viewer may preview. Like the forecast, they only reveal where groups would go."""
 
 
 def _route[BodyT: Value, ResponseT: Value](

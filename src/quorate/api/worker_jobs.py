@@ -1,4 +1,4 @@
-"""The jobs that the REST application runs in a worker process (decision 0301)."""
+"""The jobs that the REST application runs in a worker process."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Choose the node for each request, and retry if the node does not respond.
 
 Read-only requests are retried, on the same node or another. Modifying requests are retried only if they have an
-idempotency key, so that the cluster executes them at most once (decision 0190).
+idempotency key, so that the cluster executes them at most once.
 
 The methods are coroutines, but never suspend with a `BlockingTransport`, so they also work without asyncio.
 """

@@ -1,4 +1,4 @@
-"""Public key pinning: connect by TLS only to nodes whose public keys the client has saved (decision 0151).
+"""Public key pinning: connect by TLS only to nodes whose public keys the client has saved.
 
 Trusting the cluster's CA would not be enough, because an evicted node still has the CA's key. The cluster replaces its
 CA after an eviction, but a client that was offline would not know the new CA.

@@ -1,4 +1,4 @@
-"""One definition of each client method, for programs with and without asyncio (decision 0400).
+"""One definition of each client method, for programs with and without asyncio.
 
 A method is written once, as a coroutine. With a blocking connection, the coroutine never suspends, so it runs without
 an event loop. The type parameter of `Methods` tells type checkers and editors which of the two forms a caller gets.

@@ -1,4 +1,4 @@
-"""Update the nodes of a cluster one at a time, and record each step in the cluster (decision 0460).
+"""Update the nodes of a cluster one at a time, and record each step in the cluster.
 
 Each step can be repeated, so an update that was interrupted anywhere continues with the recorded step.
 """

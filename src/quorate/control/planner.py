@@ -1,4 +1,4 @@
-"""Plan the way from the present configuration to a wanted one (decision 0430).
+"""Plan the way from the present configuration to a wanted one.
 
 Every command, configuration file, revert and restore builds the wanted records, and gives them to `plan`. So they all
 obey the same rules. The rules judge the final state, and all writes go into one transaction, so no order is needed.

@@ -1,4 +1,4 @@
-"""Decide whether a failover drill may begin, when it has finished, and when to abort it (decision 0189).
+"""Decide whether a failover drill may begin, when it has finished, and when to abort it.
 
 A drill injects a failure on purpose. It begins only if the cluster is healthy, and if a simulation shows that no group
 would stay offline.

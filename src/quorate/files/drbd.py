@@ -1,6 +1,6 @@
 """Read the state of a DRBD 8.4 device, and locate the marker files that Quorate's DRBD handler reads.
 
-See decision 0267.
+docs/internals/replication.md has the rules.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decide if a node may run programs without PID namespaces. Only test cluster nodes may (decision 0307)."""
+"""Decide if a node may run programs without PID namespaces. Only test cluster nodes may."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Check that root can safely use the paths in a resource's properties (decision 0222).
+"""Check that root can safely use the paths in a resource's properties.
 
 Each property declares how its path is used (`PathUse`), and that determines the check. All functions read this node's
 file system, and so can block on a hanging disk.

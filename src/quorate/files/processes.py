@@ -1,4 +1,4 @@
-"""Inspect processes that Quorate may not have started (decision 0298).
+"""Inspect processes that Quorate may not have started.
 
 A process can forge its name and arguments, but not its real UID, parent or cgroup.
 """

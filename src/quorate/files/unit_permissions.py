@@ -1,10 +1,10 @@
-"""Manage systemd drop-ins that let only the cluster start the units of its resources (decision 0162).
+"""Manage systemd drop-ins that let only the cluster start the units of its resources.
 
 With the drop-in, systemd starts a unit only while the unit's *permission file* exists. That file names the unit's
 cgroup, so that Quorate can kill the unit without systemd. Drop-in names start with `~`, so that they are read last.
 
 Some units cannot be stopped by killing their processes. For these, a *stop list* file names the units that systemd must
-stop (decision 0207).
+stop.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Converts Pacemaker and keepalived configurations into a Quorate configuration file (decision 0193)."""
+"""Converts Pacemaker and keepalived configurations into a Quorate configuration file."""

@@ -1,7 +1,7 @@
 """Reports for each item of a Pacemaker or keepalived configuration whether it was imported.
 
 An importer marks the items that it handles. The report lists all unmarked items as not imported, so that nothing is
-dropped silently (decision 0218).
+dropped silently.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Gives each lab machine a disk that loses unsynced data on power loss (decision 0229).
+"""Gives each lab machine a disk that loses unsynced data on power loss.
 
 The disk is an ext4 image on a loop device. It is mounted only in the machine's mount namespace, so no other lab
 inherits the mount. The kernel removes the mount and the device when the machine's last process exits.

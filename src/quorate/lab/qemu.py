@@ -1,7 +1,7 @@
 """Builds the image of a lab's virtual machines and their QEMU command line, and sends QMP commands.
 
 QEMU uses KVM if a test boot succeeds. Otherwise QEMU emulates the CPU, which is about twenty times slower. The guest
-clocks are then slowed down too, so that timeouts do not expire too early (decision 0260).
+clocks are then slowed down too, so that timeouts do not expire too early.
 """
 
 from __future__ import annotations

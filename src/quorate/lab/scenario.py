@@ -135,7 +135,7 @@ class Scenario:
     def create_group(self, preferred: str = "node2", *, failback: bool = True) -> str:
         """Create and start a group with a web server. Return its address and port."""
         # After a full stop, let the first node that returns start the group immediately, without waiting for the
-        # preferred owner. The tests measure takeovers, not waits (decision 0083).
+        # preferred owner. The tests measure takeovers, not waits.
         self.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
         back = ("--failback", "immediate") if failback else ()
         self.cli(1, "group", "create", GROUP_NAME, "--preferred", preferred, *back)

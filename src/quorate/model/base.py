@@ -29,7 +29,7 @@ class LocalValue(msgspec.Struct, frozen=True):
     """Base class of frozen values that stay in one process and are never serialized.
 
     A subclass is much faster to define than a dataclass. The process helper cannot load this module, and uses
-    dataclasses instead (decision 0201).
+    dataclasses instead.
     """
 
 

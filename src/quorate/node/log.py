@@ -4,7 +4,7 @@ Event names are short and fixed, for filtering. The human-readable message is in
 property `log_level` sets the minimum level, and `log_level` in node.toml can make one node more verbose.
 
 A third-party logging library would slow down the daemon's start. After a crash, the daemon must be back before the
-node's lease expires (decision 0024).
+node's lease expires.
 """
 
 from __future__ import annotations

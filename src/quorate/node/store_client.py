@@ -165,7 +165,7 @@ RESEND_AT_TIMEOUT_FRACTIONS: Final = (0.25, 0.35)
 SLOW_STORE_FACTOR: Final = 4
 """From this timeout multiplier on, earlier attempts have shown that the store is slow."""
 SLOW_STORE_TIMEOUT_S: Final = 11.0
-"""Seconds for which the first copy of a transaction waits for a slow store: two fsyncs of 5 s (decision 0480)."""
+"""Seconds for which the first copy of a transaction waits for a slow store: two fsyncs of 5 s."""
 
 
 async def _commit(store: Store, request: CommitRequest, timeout_s: float, *, is_slow: bool) -> CommitResult:

@@ -1,4 +1,4 @@
-"""Renders a group's dependencies in DOT, for Graphviz (decision 0235).
+"""Renders a group's dependencies in DOT, for Graphviz.
 
 Each resource is a box above its dependencies, and shows its state by a word, a color and a border style. Edges to
 several required dependencies pass through an *and* vertex, and edges to alternatives through an *or* vertex. A dotted

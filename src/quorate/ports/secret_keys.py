@@ -1,4 +1,4 @@
-"""The interface for encrypting and decrypting secret property values (decision 0146).
+"""The interface for encrypting and decrypting secret property values.
 
 `adapters.encryption.Keyring` implements it. The keys come from a node's key file or from a backup's passphrase.
 """

@@ -1,4 +1,4 @@
-"""The port for running expensive API requests in worker processes, outside the daemon (decision 0301)."""
+"""The port for running expensive API requests in worker processes, outside the daemon."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Detect brief network outages, so that a health check that fails during one does not fail the resource.
 
 During an outage, healthy programs block if they use replicated or network disks. This module treats an unusually long
-gap between two renewals of the node's lease as an outage (decision 0283).
+gap between two renewals of the node's lease as an outage.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Observe the processes of online resources: their listening ports, and whether they hang (decision 0440).
+"""Observe the processes of online resources: their listening ports, and whether they hang.
 
 The observer reads /proc and sends nothing, so it works for programs whose protocol is unknown. It only reports.
 `core.group_run.ports` compares the ports with those on the previous owner.

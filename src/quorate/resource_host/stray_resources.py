@@ -1,4 +1,4 @@
-"""Find and stop OCF resources that were left running on this node (decision 0208).
+"""Find and stop OCF resources that were left running on this node.
 
 This code runs in a resource host, the process that runs resources. It acts on the daemon's request, or after the
 resource host has crashed. After a crash, leftover resources are reported as stopping until they have stopped, so that

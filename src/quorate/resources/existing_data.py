@@ -22,7 +22,7 @@ TAKE_OVER_PROPERTY: Final = PropertyDefinition(
 async def require_no_unmanaged_server(key: ServerSearchKey) -> None:
     """Raise MissingForNow if a database server outside the cluster's control uses the data directory.
 
-    The error is retried for a few seconds, because the Quorate daemon may be about to stop that server (decision 0298).
+    The error is retried for a few seconds, because the Quorate daemon may be about to stop that server.
     """
     try:
         found = await DiskExecutor(f"the disk of {key.place}", DB_PROCESS_SCAN_TIMEOUT_S).run(lambda: find_server(key))

@@ -7,8 +7,7 @@ To shorten a failover, `prepare` sends the probe early, while the previous owner
 recent and got no response, `online` skips its own probe. Otherwise `online` probes again, because a response may have
 come from the previous owner.
 
-In routed mode (as with BGP), the address is added to the loopback interface without probe or announcement (decision
-0256).
+In routed mode (as with BGP), the address is added to the loopback interface without probe or announcement.
 """
 
 from __future__ import annotations

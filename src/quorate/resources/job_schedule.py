@@ -1,7 +1,7 @@
 """Compute the next run of a Scheduled Job. Schedule syntax and time zone handling follow Debian's cron.
 
 The job's run history prevents duplicate runs when the same time occurs twice: at the end of DST, after the clock is set
-back, or after a failover to a node in another time zone (decision 0216).
+back, or after a failover to a node in another time zone.
 """
 
 from __future__ import annotations

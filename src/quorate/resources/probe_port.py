@@ -1,4 +1,4 @@
-"""The resource type Probe Port: a TCP port that tells a load balancer which node has the service (decision 0256).
+"""The resource type Probe Port: a TCP port that tells a load balancer which node has the service.
 
 A frozen process would keep the port open, because the kernel accepts connections on its behalf. So a separate process
 serves the port, and Quorate always kills that process instead of freezing it.

@@ -58,7 +58,7 @@ class SandboxedService(ResourceType):
             self.context.suspect_failure("no process of the service is left")
 
 
-# Detect that the daemon of a script or agent was restarted outside its sandbox (decision 0298). The script then reports
+# Detect that the daemon of a script or agent was restarted outside its sandbox. The script then reports
 # the service as running, but lease expiry would not stop it. An empty sandbox alone proves nothing, because some
 # services leave only a helper that exits later.
 class DaemonTracker:

@@ -1,6 +1,6 @@
 """Check that a server's ports are free before its start, and that the server itself listens on them.
 
-A test connection would prove nothing, because another program might accept it (decision 0299).
+A test connection would prove nothing, because another program might accept it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Find a resource's database server, container or VM, even if started outside the cluster (decision 0298).
+"""Find a resource's database server, container or VM, even if started outside the cluster.
 
 Both the resource types and the Quorate daemon use this module. All functions do blocking I/O.
 """

@@ -1,7 +1,7 @@
 """The resource types `systemd:NAME`, which run the systemd unit NAME.
 
-The unit keeps its own user, environment, limits and timeouts. But only the cluster starts and restarts the unit
-(decision 0162). The resource is online when systemd's start job has finished.
+The unit keeps its own user, environment, limits and timeouts. But only the cluster starts and restarts the unit.
+The resource is online when systemd's start job has finished.
 """
 
 from __future__ import annotations

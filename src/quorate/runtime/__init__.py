@@ -1,4 +1,4 @@
-"""Low-level helpers for clocks, tasks, threads, subprocesses, HTTP and netlink (docs/decisions/0220).
+"""Low-level helpers for clocks, tasks, threads, subprocesses, HTTP and netlink.
 
 This package imports nothing else from Quorate. Keep `__init__.py` free of imports, to save memory in the node's
 supervisor process.

@@ -1,4 +1,4 @@
-"""Run subprocesses, always with a timeout and an output limit (docs/decisions/0221).
+"""Run subprocesses, always with a timeout and an output limit.
 
 asyncio is imported lazily, so that `quorate node run` can start a program without loading it.
 """

@@ -1,4 +1,4 @@
-"""A blocking HTTP client for one server, on `http.client` (docs/decisions/0410).
+"""A blocking HTTP client for one server, on `http.client`.
 
 It adds what that module lacks: a deadline for the whole response, and errors that say whether the request was sent.
 """

@@ -1,4 +1,4 @@
-"""HTTP clients that always enforce a timeout and a size limit (docs/decisions/0221).
+"""HTTP clients that always enforce a timeout and a size limit.
 
 They follow no redirects, ignore proxy environment variables, and never decompress a response. httpx2 is slow to import,
 so processes that rarely send requests import this module lazily.

@@ -1,4 +1,4 @@
-"""The request and response types that all HTTP clients share (docs/decisions/0221)."""
+"""The request and response types that all HTTP clients share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Set the environment, user, priority and cgroup of child processes (decision 0277).
+"""Set the environment, user, priority and cgroup of child processes.
 
 A child inherits only the environment variables listed here. The Quorate daemon and etcd run at a higher priority than
 resources. The daemon's children run at normal priority, except those that a failover depends on.

@@ -1,4 +1,4 @@
-"""The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml (decision 0277).
+"""The HTTP proxy for requests that leave the cluster: `proxy` and `no_proxy` in node.toml.
 
 The daemon gets the settings as QUORATE_PROXY_* variables instead of `http_proxy`, which libraries would pick up.
 """

@@ -1,4 +1,4 @@
-"""Load shell scripts, which are kept in separate files for shellcheck (decision 0309)."""
+"""Load shell scripts, which are kept in separate files for shellcheck."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The structure of a cluster configuration file (decision 0191).
+"""The structure of a cluster configuration file.
 
 `wire.configuration_file` converts these classes to and from YAML.
 """

@@ -1,6 +1,6 @@
 """The API that issues TLS credentials, with which the replicas of a resource authenticate each other.
 
-Each resource has its own CA (decision 0225). The certificates grant access to nothing else, so the resource type may
+Each resource has its own CA. The certificates grant access to nothing else, so the resource type may
 give them to an unprivileged server. The resource type never gets the CA's private key.
 """
 

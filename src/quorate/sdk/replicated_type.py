@@ -3,7 +3,7 @@
 As always, one node owns the group. The resource is online there, and its replica is the *primary*, which clients use.
 The replicas on the group's other possible owners are *standbys*: they run and follow the primary.
 
-The cluster decides which replica is promoted, and when a replica may be rebuilt (decision 0202). A type only executes
+The cluster decides which replica is promoted, and when a replica may be rebuilt. A type only executes
 these decisions and reports its state accurately. The cluster relies on these guarantees:
 
 - A position is never higher than what the replica would still have if its node lost power now.

@@ -1,6 +1,6 @@
 """The API with which a resource type runs systemd units.
 
-The cluster takes control of a unit before the resource comes online (decision 0162). If the node's lease expires, the
+The cluster takes control of a unit before the resource comes online. If the node's lease expires, the
 node's supervisor process stops the unit.
 """
 

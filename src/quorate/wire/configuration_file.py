@@ -1,4 +1,4 @@
-"""Read and write YAML configuration files (decision 0191).
+"""Read and write YAML configuration files.
 
 Only maps, lists, strings, numbers, booleans and null are read. YAML 1.1's implicit types do not apply: `no` and `12:30`
 are strings, and so is every number that would not keep its spelling, such as `1.10`. So the reader of a value can still

@@ -51,11 +51,11 @@ class Frame(NamedTuple):
     refused: bool = False
     """True if the sender rejects the receiver, because another machine already has the receiver's node identity."""
     acknowledges: bool = False
-    """True if this heartbeat also acknowledges the heartbeat that its envelope echoes (decision 0199)."""
+    """True if this heartbeat also acknowledges the heartbeat that its envelope echoes."""
     can_wait: bool = False
     """True if the receiver may delay its acknowledgement until its own next heartbeat."""
     rests: bool = False
-    """True if the sender expects no heartbeats from the receiver until it requests them again (decision 0268)."""
+    """True if the sender expects no heartbeats from the receiver until it requests them again."""
 
 
 class BadDatagram(Exception):

@@ -256,7 +256,7 @@ class ControlRequest(_Message, frozen=True, tag="control"):
 
 
 class FindRunningResource(_Message, frozen=True, tag="search"):
-    """Asks the resource host to check that an OCF resource is not running on this node (decision 0208).
+    """Asks the resource host to check that an OCF resource is not running on this node.
 
     The response describes anything that is still running. Its body is None if the OCF agent cannot be called now.
     """

@@ -7,4 +7,4 @@ from typing import Final
 DEDICATED_HOST_PREFIX: Final = "own-"
 """Name prefix of a dedicated host: for one resource, or for the resources of a previous release."""
 PREVIOUS_RELEASE_HOST_PREFIX: Final = f"{DEDICATED_HOST_PREFIX}former-"
-"""Name prefix of a host that still runs a previous release, and keeps its running resources (decision 0194)."""
+"""Name prefix of a host that still runs a previous release, and keeps its running resources."""

@@ -1,4 +1,4 @@
-"""The file that records the last known Raft log position of each node's etcd member (decision 0130).
+"""The file that records the last known Raft log position of each node's etcd member.
 
 The daemon writes the file.
 """

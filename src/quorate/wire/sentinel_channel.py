@@ -162,7 +162,7 @@ class UpgradeStepResult:
 
 @dataclass(frozen=True, slots=True)
 class InjectFailure:
-    """Tells the node's supervisor (the sentinel) to inject a failure, to test failover (decision 0189).
+    """Tells the node's supervisor (the sentinel) to inject a failure, to test failover.
 
     `crash` kills a resource's processes, `kill` kills the whole node, and `isolate` blocks all traffic from and to the
     other nodes for `duration_ms`.

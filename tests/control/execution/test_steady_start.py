@@ -1,4 +1,4 @@
-"""A command that waits for a start reports `online` only if the programs keep running (decision 0154)."""
+"""A command that waits for a start reports `online` only if the programs keep running."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The history keeps previous values; `history revert` restores them (decisions 0072 and 0430)."""
+"""The history keeps previous values; `history revert` restores them."""
 
 from __future__ import annotations
 

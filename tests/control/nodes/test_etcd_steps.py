@@ -1,4 +1,4 @@
-"""Commands refuse a version of etcd that the cluster does not survive, and the status names it (decision 0246)."""
+"""Commands refuse a version of etcd that the cluster does not survive, and the status names it."""
 
 from __future__ import annotations
 

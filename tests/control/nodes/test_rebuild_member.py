@@ -1,4 +1,4 @@
-"""An etcd member that does not work is reported, counts as lost, and can be rebuilt by a command (decision 0077)."""
+"""An etcd member that does not work is reported, counts as lost, and can be rebuilt by a command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Views of a light witness, and reasons to refuse one (decision 0035), with fakes."""
+"""Views of a light witness, and reasons to refuse one, with fakes."""
 
 from __future__ import annotations
 

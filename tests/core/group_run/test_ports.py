@@ -1,4 +1,4 @@
-"""A new owner notices a port that the resource had on its previous owner (decision 0440)."""
+"""A new owner notices a port that the resource had on its previous owner."""
 
 from __future__ import annotations
 

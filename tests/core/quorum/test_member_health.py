@@ -1,4 +1,4 @@
-"""Test when an etcd member counts as failing, what its log says, and when a disk is slow (decision 0077)."""
+"""Test when an etcd member counts as failing, what its log says, and when a disk is slow."""
 
 from __future__ import annotations
 

@@ -457,7 +457,7 @@ def test_third_loss_of_five_voters_costs_the_majority_without_dynamic_votes() ->
 
 
 def test_five_voters_survive_three_losses_one_after_the_other_but_not_a_fourth() -> None:
-    """There is time between the losses. The last two voters keep both votes (decision 0032)."""
+    """There is time between the losses. The last two voters keep both votes."""
     store = Store(5)
     for node in (5, 4, 3):
         store.node(node, up=False)

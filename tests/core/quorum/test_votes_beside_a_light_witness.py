@@ -1,4 +1,4 @@
-"""Test the votes of two nodes beside a light witness, and what its open record forbids (decision 0035)."""
+"""Test the votes of two nodes beside a light witness, and what its open record forbids."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def two_beside_a_light_witness(
 
 
 def test_no_vote_is_removed_while_the_record_of_the_light_witness_is_open() -> None:
-    """A weight of 0 removes no vote then. A removal that has begun is neither completed nor undone (decision 0035)."""
+    """A weight of 0 removes no vote then. A removal that has begun is neither completed nor undone."""
     for node2 in (
         NodeVote(votes=True, pending=False, weight=0),
         NodeVote(votes=False, pending=True, up=False),
@@ -71,7 +71,7 @@ def test_vote_beside_a_light_witness_is_reserved_while_its_member_is_rebuilt() -
 
 
 def test_node_cannot_become_a_third_voter_beside_a_light_witness() -> None:
-    """With three voting members, no node could remove another one's vote while the record is open (decision 0035)."""
+    """With three voting members, no node could remove another one's vote while the record is open."""
     leaving = NodeVote(votes=False, pending=True, weight=0)
     nodes = {1: NodeVote(votes=True, pending=False), 2: leaving, 3: NodeVote(votes=False, pending=False)}
     picture = VoteState(model="light_witness", nodes=nodes, members=_voting(1, 2), storage=True, record_open="open")

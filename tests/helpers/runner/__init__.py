@@ -1,1 +1,1 @@
-"""The program behind `./test`: it runs the checks and the tests, counts them, and records the soak (decision 0236)."""
+"""The program behind `./test`: it runs the checks and the tests, counts them, and records the soak."""

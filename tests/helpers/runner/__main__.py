@@ -136,7 +136,7 @@ def _check_source(run: Run) -> None:
     run.check_program("lint", "repair the listed faults; .venv/bin/ruff check --fix repairs some", ruff, "check", ".")
     run.check_program("types", "repair the listed faults", str(BIN / "mypy"))
     run.check_program(
-        *("imports", "move the code to the layer it belongs to (docs/decisions/0002 explains each contract)"),
+        *("imports", "move the code to the layer it belongs to (see docs/internals/dependencies.md)"),
         *(str(BIN / "lint-imports"), "--no-logo", "--cache-dir", ".mypy_cache/import_linter"),
     )
 

@@ -69,7 +69,7 @@ def judge(world: World) -> str:
     timeout_s = world.options.recovery_timeout_s
     disturbed_until = world.timeline.disturbed_until
     ended_at, longer_s = world.longer_lease_ended
-    if ended_at > disturbed_until:  # the cluster had to wait for the lease of a node that was alone (decision 0280)
+    if ended_at > disturbed_until:  # the cluster had to wait for the lease of a node that was alone
         timeout_s += longer_s
     due_at = disturbed_until + timeout_s
     if due_at <= world.now and not 0.0 < world.recovered_at <= due_at:

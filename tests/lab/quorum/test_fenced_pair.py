@@ -1,4 +1,4 @@
-"""Two real nodes with a shared disk, whose only tie-breaker is the agent fence_redfish (decision 0471)."""
+"""Two real nodes with a shared disk, whose only tie-breaker is the agent fence_redfish."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Three real nodes whose group with a file system keeps running without a majority (decision 0470)."""
+"""Three real nodes whose group with a file system keeps running without a majority."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Two real nodes whose light witness is in an object store (decisions 0035 and 0036)."""
+"""Two real nodes whose light witness is in an object store."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The quorum storage is replaced by an older copy while the only node with newer data is off (decision 0075).
+"""The quorum storage is replaced by an older copy while the only node with newer data is off.
 
 No voter can restore the changes that were acknowledged in between. The node that still has them must report the loss.
 """

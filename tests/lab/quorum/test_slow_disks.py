@@ -1,4 +1,4 @@
-"""A group fails over while each `fsync` of the voters takes longer than etcd's election timeout (decision 0480)."""
+"""A group fails over while each `fsync` of the voters takes longer than etcd's election timeout."""
 
 from __future__ import annotations
 

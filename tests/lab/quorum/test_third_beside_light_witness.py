@@ -1,4 +1,4 @@
-"""A third real node in a cluster of two voters and a light witness: it replaces a voter that stops (decision 0035).
+"""A third real node in a cluster of two voters and a light witness: it replaces a voter that stops.
 
 The tests depend on each other: each one begins with the nodes that the previous test has left.
 """

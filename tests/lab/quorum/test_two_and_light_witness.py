@@ -1,4 +1,4 @@
-"""Two real nodes and a light witness on a share: a survivor goes on alone, but never both nodes do (decision 0035).
+"""Two real nodes and a light witness on a share: a survivor goes on alone, but never both nodes do.
 
 Every test begins and ends with two votes and a record that names both nodes.
 """

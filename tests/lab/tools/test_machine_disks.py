@@ -1,4 +1,4 @@
-"""The disk of a lab machine loses what a real one loses, and ends with its machine (decision 0229)."""
+"""The disk of a lab machine loses what a real one loses, and ends with its machine."""
 
 from __future__ import annotations
 

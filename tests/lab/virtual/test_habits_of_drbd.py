@@ -1,4 +1,4 @@
-"""What DRBD 8.4 does by itself, on which decision 0267 and the fake of the simulation rely."""
+"""What DRBD 8.4 does by itself, on which the type and the fake of the simulation rely."""
 
 from __future__ import annotations
 

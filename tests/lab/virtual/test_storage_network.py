@@ -1,4 +1,4 @@
-"""Two nodes on a storage network, with Debian's settings for iSCSI, multipath and LVM (decisions 0264 and 0265).
+"""Two nodes on a storage network, with Debian's settings for iSCSI, multipath and LVM.
 
 Machine 3 is the kernel's iSCSI target, with one portal in each of two networks. It has the quorum disk, and a disk with
 a volume group and a file system. The writers are no part of the group, so only the kernel and the disk can stop them.

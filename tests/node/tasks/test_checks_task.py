@@ -1,4 +1,4 @@
-"""A node tries the targets of its checks, and reports a result only if the cluster needs to know (decision 0252)."""
+"""A node tries the targets of its checks, and reports a result only if the cluster needs to know."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A node stops and reports real processes that use the data of a resource (decision 0298)."""
+"""A node stops and reports real processes that use the data of a resource."""
 
 from __future__ import annotations
 

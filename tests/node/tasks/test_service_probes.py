@@ -1,4 +1,4 @@
-"""Other nodes probe a group's virtual IP, and the status says if that stops working (decision 0441)."""
+"""Other nodes probe a group's virtual IP, and the status says if that stops working."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """An HTTP/2 client connection, built on the h2 library (RFC 9113).
 
-It carries one request at a time, so a large response never delays another (decision 0200).
+It carries one request at a time, so a large response never delays another.
 """
 
 from __future__ import annotations

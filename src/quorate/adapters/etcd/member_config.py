@@ -133,7 +133,7 @@ def etcd_argv(settings: MemberSettings, binary: Path, version: str) -> list[str]
 def etcd_launch_command(settings: MemberSettings, binary: Path, version: str) -> tuple[str, ...]:
     """Return an etcd member's command line, prefixed with Go runtime settings that save CPU and memory.
 
-    The settings are GOMAXPROCS=1 and GOGC=25 (decision 0205).
+    The settings are GOMAXPROCS=1 and GOGC=25.
     """
     return ("/usr/bin/env", "GOMAXPROCS=1", "GOGC=25", *etcd_argv(settings, binary, version))
 

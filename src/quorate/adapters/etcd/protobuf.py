@@ -1,4 +1,4 @@
-"""Describe frozen values to the protobuf library, which encodes and decodes them for etcd (decision 0410).
+"""Describe frozen values to the protobuf library, which encodes and decodes them for etcd.
 
 A message is a class whose fields are annotated with their field numbers:
 

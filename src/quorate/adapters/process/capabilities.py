@@ -26,7 +26,7 @@ UNNEEDED_CAPABILITIES: Final = frozenset(
 )
 """Capabilities that the daemon, fence agents and resource hosts never need.
 
-They keep SYS_PTRACE, to read the executable and the working directory of other processes (decision 0298).
+They keep SYS_PTRACE, to read the executable and the working directory of other processes.
 """
 ETCD_DROPPED_CAPABILITIES: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
 """Capabilities dropped for etcd. It keeps only NET_BIND_SERVICE, because node.toml may set ports below 1024."""

@@ -1,6 +1,6 @@
 """The guard process: a Perl script that kills a resource's cgroup if the process that manages the resource dies.
 
-The guard runs outside the cgroup, and waits for EOF on a pipe from the managing process (decision 0206).
+The guard runs outside the cgroup, and waits for EOF on a pipe from the managing process.
 
 The guard also holds a mount namespace for the resource, in which systemd-logind is hidden. Otherwise `su` and `sudo`
 would open a login session, and systemd would move the resource's processes out of the cgroup (pam_systemd(8)).

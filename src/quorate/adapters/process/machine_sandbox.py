@@ -1,4 +1,4 @@
-"""A sandbox that keeps one resource's processes in a cgroup, without a PID namespace (decision 0206).
+"""A sandbox that keeps one resource's processes in a cgroup, without a PID namespace.
 
 The processes use the machine's PIDs, so PID files are valid, and resource agents can see processes outside the sandbox.
 

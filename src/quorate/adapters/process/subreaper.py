@@ -1,4 +1,4 @@
-"""A subreaper that supervises one program on machines that do not allow PID namespaces (decision 0307).
+"""A subreaper that supervises one program on machines that do not allow PID namespaces.
 
 The subreaper adopts the program's orphans, writes their exit statuses to stdout, and exits when no child is left.
 

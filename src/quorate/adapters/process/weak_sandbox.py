@@ -1,4 +1,4 @@
-"""A sandbox without namespaces or cgroups, for test clusters that run in a container (decision 0307).
+"""A sandbox without namespaces or cgroups, for test clusters that run in a container.
 
 Each program has a `subreaper` as its parent. The processes of the sandbox are the descendants of these subreapers.
 """

@@ -6,7 +6,7 @@ takeover is safe even if that holder was only suspended.
 
 A node mounts the file system only after taking the reservation. To release the device, the node unmounts it and
 switches to a special key that any node may preempt immediately. The device stays reserved throughout, so it always
-rejects late writes from earlier holders (decision 0210).
+rejects late writes from earlier holders.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Mount a quorum disk so that the mount disappears with the processes that use it (decision 0210).
+"""Mount a quorum disk so that the mount disappears with the processes that use it.
 
 The mount is detached (fsmount(2)): it has no path, and is reachable only through a descriptor that etcd inherits. The
 kernel unmounts the disk when the last copy of that descriptor is closed. So no other program or mount namespace can

@@ -4,7 +4,7 @@ Writes are conditional on the object's ETag. Retries are disabled, so that the c
 Credentials are reloaded after a rejection, so an administrator can rotate them at run time.
 
 This module calls obstore's blocking API from Python threads, because obstore's own threads can crash the process at
-exit (decision 0036).
+exit.
 """
 
 from __future__ import annotations

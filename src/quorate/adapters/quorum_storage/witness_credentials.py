@@ -1,4 +1,4 @@
-"""Read the credentials for an S3 or Azure witness from this node's light-witness.toml (decision 0036).
+"""Read the credentials for an S3 or Azure witness from this node's light-witness.toml.
 
 The credentials are kept out of the cluster database, so that reading the database or its backups does not give write
 access to the witness.

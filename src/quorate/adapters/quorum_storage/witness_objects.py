@@ -1,4 +1,4 @@
-"""A tie-breaker record (light witness) in an S3 bucket or Azure blob container (decision 0036).
+"""A tie-breaker record (light witness) in an S3 bucket or Azure blob container.
 
 The record is updated by compare-and-swap on its ETag, so a delayed request cannot overwrite a newer record. If the
 outcome of a write is unknown, the node reads the record again. A random ID in the record shows whose write succeeded.

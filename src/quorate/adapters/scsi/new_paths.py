@@ -1,4 +1,4 @@
-"""Register the owner's key on a new path of a reserved multipath disk, before multipathd uses it (decision 0264).
+"""Register the owner's key on a new path of a reserved multipath disk, before multipathd uses it.
 
 The disk rejects writes on a path without a key. multipathd learns of a path only after udev has run its rules. So while
 this node holds the reservation, a rule below /run makes udev run this module for each new path of the disk.

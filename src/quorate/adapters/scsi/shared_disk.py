@@ -1,4 +1,4 @@
-"""Take and keep the SCSI persistent reservation of a shared disk for this node (decision 0264).
+"""Take and keep the SCSI persistent reservation of a shared disk for this node.
 
 A multipath disk accepts writes from every path with a registered key. Three rules stop a previous owner from writing:
 

@@ -1,4 +1,4 @@
-"""Keep one silent path of a multipath disk from delaying the commands on the others (decision 0264).
+"""Keep one silent path of a multipath disk from delaying the commands on the others.
 
 The kernel needs about 15 s to notice a pulled iSCSI cable, and a command on that path cannot be cancelled meanwhile. So
 each command runs in a thread. If it is slow while another path responds, its path counts as failed until it ends.

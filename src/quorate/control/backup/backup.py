@@ -78,7 +78,7 @@ def build_archive(
     missing: tuple[str, ...] = (),
 ) -> BackupArchive:
     """Build a backup archive, with its manifest, from a snapshot of the store."""
-    # The nodes' readiness has the digests of their files, which no caller may see (decision 0431).
+    # The nodes' readiness has the digests of their files, which no caller may see.
     items = (one for one in snapshot.items if not (one.key.startswith(db.STATUS) and one.key.endswith("/readiness")))
     entries = tuple(BackupEntry(key=item.key, value=item.value) for item in items)
     lines = serialize_entries(entries)

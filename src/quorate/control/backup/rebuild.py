@@ -1,4 +1,4 @@
-"""Hold back a cluster that is rebuilt from a backup, until the old machines are certainly off (decision 0463).
+"""Hold back a cluster that is rebuilt from a backup, until the old machines are certainly off.
 
 During the hold, no node takes a group (`core.placement.state`), and no alert or backup is sent or written.
 """

@@ -1,4 +1,4 @@
-"""Check the objects of a backup by the rules of every other change (decision 0141).
+"""Check the objects of a backup by the rules of every other change.
 
 A backup is untrusted input: its author can put any record into it. Custom resource types contain third-party code, so
 they are loaded only for a real restore, never for a dry run.

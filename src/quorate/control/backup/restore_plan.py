@@ -4,7 +4,7 @@ The differences between the cluster and the backup are split into atomic parts, 
 recomputed before each transaction, so an interrupted restore can be run again. A group must be offline while the
 restore changes it.
 
-A restore never rolls back the store's revision, and never changes cluster membership or leadership (decision 0071).
+A restore never rolls back the store's revision, and never changes cluster membership or leadership.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Encrypt the secrets in a backup with a passphrase-derived key, and restore them (decision 0147).
+"""Encrypt the secrets in a backup with a passphrase-derived key, and restore them.
 
 Without a passphrase, a backup contains only the names of secrets.
 """

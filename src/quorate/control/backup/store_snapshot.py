@@ -1,4 +1,4 @@
-"""Show a node's on-disk snapshot of the cluster database, without a running cluster (decision 0075).
+"""Show a node's on-disk snapshot of the cluster database, without a running cluster.
 
 The snapshot has the format of a backup archive, and is rejected if any part is corrupt. A snapshot may be stale, so the
 cluster never bases decisions on it.

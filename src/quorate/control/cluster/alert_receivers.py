@@ -1,4 +1,4 @@
-"""Commands that create, change, delete, show and test alert receivers (decision 0195).
+"""Commands that create, change, delete, show and test alert receivers.
 
 Secret values are never shown. `core.alerts.cluster_alerts` decides which alerts go to which receiver.
 """

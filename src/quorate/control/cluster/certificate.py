@@ -1,4 +1,4 @@
-"""Issue, replace and show the TLS certificate for the cluster's virtual IP (decision 0174).
+"""Issue, replace and show the TLS certificate for the cluster's virtual IP.
 
 All nodes present the same certificate at this address, so clients notice nothing when the address moves. The cluster
 issues the certificate itself, unless an administrator provides a custom one.

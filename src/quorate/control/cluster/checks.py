@@ -1,4 +1,4 @@
-"""Commands that create, change, delete and show node health checks, such as a gateway ping (decision 0252)."""
+"""Commands that create, change, delete and show node health checks, such as a gateway ping."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Manage the virtual IP and DNS name of the cluster itself (decision 0174).
+"""Manage the virtual IP and DNS name of the cluster itself.
 
 Both are resources in the core group. The cluster starts this group first, but other groups do not wait for it.
 """

@@ -1,4 +1,4 @@
-"""Commands that create, change, delete and import fault domains (decision 0187).
+"""Commands that create, change, delete and import fault domains.
 
 If a fault domain is renamed or moved, the same transaction changes the records of its nodes.
 """

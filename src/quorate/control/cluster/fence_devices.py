@@ -1,4 +1,4 @@
-"""Commands that create, change, delete, show and test fence devices (decision 0061).
+"""Commands that create, change, delete, show and test fence devices.
 
 The values of secrets are never shown. `core.fencing` decides when a fence device is used.
 """

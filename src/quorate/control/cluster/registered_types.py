@@ -1,4 +1,4 @@
-"""Commands that register, replace and unregister custom resource types (decision 0231).
+"""Commands that register, replace and unregister custom resource types.
 
 A type's code is kept in the store. On each node, `node.tasks.resources.type_reports` copies the code into a file.
 """

@@ -1,4 +1,4 @@
-"""Rotate the keys that all nodes share, and warn while a rotation is in progress (decision 0151).
+"""Rotate the keys that all nodes share, and warn while a rotation is in progress.
 
 The cluster rotates the shared keys automatically when a node is evicted. `node.keys.key_rotation_task` does the work on
 each node.

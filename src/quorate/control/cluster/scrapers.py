@@ -1,4 +1,4 @@
-"""Track which certificates each Prometheus server trusts, and warn if it needs new files (decision 0461)."""
+"""Track which certificates each Prometheus server trusts, and warn if it needs new files."""
 
 from __future__ import annotations
 

@@ -3,7 +3,7 @@
 Sessions are replicated to all nodes, so users stay signed in when the cluster's virtual IP moves.
 
 Each session or sign-in link records the credential that granted access, such as a password or certificate. Revoking the
-credential invalidates the session or link (decision 0224).
+credential invalidates the session or link.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Export the cluster's configuration as a file, and apply such a file (decision 0191)."""
+"""Export the cluster's configuration as a file, and apply such a file."""

@@ -1,4 +1,4 @@
-"""Apply a configuration file to the cluster, or compare the two (decision 0191).
+"""Apply a configuration file to the cluster, or compare the two.
 
 All changes are made atomically, in one transaction. Objects that already match the file are not touched.
 """

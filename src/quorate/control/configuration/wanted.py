@@ -1,4 +1,4 @@
-"""Turn a configuration file into the records that the cluster should have (decision 0191)."""
+"""Turn a configuration file into the records that the cluster should have."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Warn that a machine that leaves the cluster still cannot start cluster-managed units (decision 0207)."""
+"""Warn that a machine that leaves the cluster still cannot start cluster-managed units."""
 
 from __future__ import annotations
 

@@ -49,8 +49,8 @@ class _RestrictedContext:
 class _RestrictedTypeCatalog:
     """A catalog of only those resource types that are installed or already in use, for non-administrators.
 
-    Looking up an arbitrary type `module:Class` would import the module as root. Only an administrator may trigger that
-    (decision 0223). The lists of types are cached, because one request can contain thousands of names.
+    Looking up an arbitrary type `module:Class` would import the module as root. Only an administrator may trigger
+    that. The lists of types are cached, because one request can contain thousands of names.
     """
 
     def __init__(self, context: Context) -> None:
@@ -101,7 +101,7 @@ class _RestrictedTypeCatalog:
 
 
 class _CallerStore:
-    """A store wrapper for one request, which writes only while the caller has access (decision 0224).
+    """A store wrapper for one request, which writes only while the caller has access.
 
     Access can be revoked during a request. So each transaction also requires that the caller's credential is unchanged
     in the store.

@@ -1,4 +1,4 @@
-"""Record the old and new values of each configuration change, so that it can be reverted (decision 0072).
+"""Record the old and new values of each configuration change, so that it can be reverted.
 
 The record is written in the same transaction as the change. The old values come from the node's cache, so the
 transaction fails if the cache was stale.

@@ -48,7 +48,7 @@ class CacheChangeNotifier(Protocol):
 
 
 class StrandedPair(Protocol):
-    """A node of a fenced pair that has no cluster database until its peer is known to be off (decision 0471)."""
+    """A node of a fenced pair that has no cluster database until its peer is known to be off."""
 
     @property
     def peer(self) -> NodeSpec:

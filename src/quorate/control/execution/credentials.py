@@ -1,4 +1,4 @@
-"""Identify the credential that grants a caller access: a password, a certificate or a node (decision 0224).
+"""Identify the credential that grants a caller access: a password, a certificate or a node.
 
 Each request, session, sign-in link and join token carries the id of a credential. Deleting the credential from the
 store invalidates all of them.

@@ -2,7 +2,7 @@
 
 A client that got no response cannot know whether its change was made. So the client sends a change id as an idempotency
 key. The transaction that makes the change also creates an audit record with this id. A retry finds that record, on any
-node, and changes nothing (decision 0190).
+node, and changes nothing.
 """
 
 from __future__ import annotations

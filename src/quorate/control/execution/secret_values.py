@@ -1,4 +1,4 @@
-"""Encrypt, decrypt and remove the secrets of alert receivers, fence devices and resources (decision 0146)."""
+"""Encrypt, decrypt and remove the secrets of alert receivers, fence devices and resources."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Wait until a started group or resource is stable, to detect programs that exit right after starting.
 
-If a resource's health check has passed in the past, it must also pass after this start (decisions 0154 and 0214).
+If a resource's health check has passed in the past, it must also pass after this start.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The command that selects one node's data as authoritative for a replicated resource (decision 0250)."""
+"""The command that selects one node's data as authoritative for a replicated resource."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calls a `control` verb of a resource on its node: one of a custom type (decision 0411), or a unit's reload."""
+"""Calls a `control` verb of a resource on its node: one of a custom type, or a unit's reload."""
 
 from __future__ import annotations
 

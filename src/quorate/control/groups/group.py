@@ -248,7 +248,7 @@ def rename_group(
 def _accepted_loss(
     view: ClusterView, spec: GroupSpec, change_context: ChangeContext, problems: list[Problem]
 ) -> DataLossApproval | None:
-    """Return a record of the user's consent to start without the missing replicas and lose data (decision 0202).
+    """Return a record of the user's consent to start without the missing replicas and lose data.
 
     The consent covers only the current primary election. Reasons to refuse it are appended to `problems`.
     """

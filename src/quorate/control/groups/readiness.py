@@ -1,4 +1,4 @@
-"""Refuse planned moves to nodes that are not ready, and accept drift (decision 0431)."""
+"""Refuse planned moves to nodes that are not ready, and accept drift."""
 
 from __future__ import annotations
 

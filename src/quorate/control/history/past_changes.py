@@ -1,4 +1,4 @@
-"""List past configuration changes, and show one change or the diff between two revisions (decision 0072).
+"""List past configuration changes, and show one change or the diff between two revisions.
 
 Each change has an audit record, written in the same transaction. Changes are ordered by etcd revision, because their
 timestamps come from different clocks.

@@ -1,4 +1,4 @@
-"""Revert a past configuration change. The revert is validated and recorded as a new change (decision 0072).
+"""Revert a past configuration change. The revert is validated and recorded as a new change.
 
 A revert restores only the fields that the past change touched. It obeys the same rules as any other change
 (`control.planner`). It is refused if it would have to restore what only the cluster sets, such as an evicted node.

@@ -1,4 +1,4 @@
-"""Let an operator confirm that a node is powered off: manual fencing (design §4 rule 10, decision 0060).
+"""Let an operator confirm that a node is powered off: manual fencing (design §4 rule 10).
 
 The confirmation is written to the node's membership record. The cluster can then declare the node down without waiting
 for its lease to expire. Groups that require fencing can then fail over, too.

@@ -1,4 +1,4 @@
-"""Commands that start, stop and list failover drills, which inject a failure on purpose (decision 0189).
+"""Commands that start, stop and list failover drills, which inject a failure on purpose.
 
 A command only records the request. The coordinator starts the drill after checking again that it is safe.
 """

@@ -1,4 +1,4 @@
-"""Rebuild a node's etcd member from the data of the other members (decision 0077).
+"""Rebuild a node's etcd member from the data of the other members.
 
 The command only writes a request. The cluster then removes the old member (`core.quorum.votes`). The node archives the
 old data directory, and rejoins etcd as a new member (`node.etcd.member`). The other members must have quorum without

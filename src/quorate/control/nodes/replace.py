@@ -1,4 +1,4 @@
-"""Evict a node that is off, and keep its place for a new machine (decision 0462)."""
+"""Evict a node that is off, and keep its place for a new machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Record, show and cancel a rolling update. Its client executes the steps (decision 0460)."""
+"""Record, show and cancel a rolling update. Its client executes the steps."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Upgrade a running node to the Quorate version installed on it, without stopping its groups.
 
-The command only writes a request. `core.membership.upgrade_order` decides when each node upgrades (decision 0194).
+The command only writes a request. `core.membership.upgrade_order` decides when each node upgrades.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Show each group's uptime in a month, and the causes of its downtime (decision 0188)."""
+"""Show each group's uptime in a month, and the causes of its downtime."""
 
 from __future__ import annotations
 

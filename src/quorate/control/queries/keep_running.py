@@ -1,4 +1,4 @@
-"""Report the problems of a cluster whose nodes keep running without a majority (decisions 0470 and 0471)."""
+"""Report the problems of a cluster whose nodes keep running without a majority."""
 
 from __future__ import annotations
 

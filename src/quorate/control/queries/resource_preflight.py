@@ -1,4 +1,4 @@
-"""Preflight check: show whether the nodes could run a resource that does not exist yet (decision 0184).
+"""Preflight check: show whether the nodes could run a resource that does not exist yet.
 
 The resource type runs its checks on each node, and this module merges the results. This module also checks for address
 conflicts, because a probe on a node cannot see the addresses of offline resources.

@@ -1,4 +1,4 @@
-"""Report, for `quorate status`, the groups that are online but may not serve their clients (decisions 0440, 0441)."""
+"""Report, for `quorate status`, the groups that are online but may not serve their clients."""
 
 from __future__ import annotations
 

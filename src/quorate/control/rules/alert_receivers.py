@@ -1,4 +1,4 @@
-"""The rules of alert receivers (decision 0195)."""
+"""The rules of alert receivers."""
 
 from __future__ import annotations
 

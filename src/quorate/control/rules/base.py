@@ -1,4 +1,4 @@
-"""What the rules of a kind consist of, and what they know about a change (decision 0430)."""
+"""What the rules of a kind consist of, and what they know about a change."""
 
 from __future__ import annotations
 

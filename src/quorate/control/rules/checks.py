@@ -1,4 +1,4 @@
-"""The rules of node checks (decision 0252)."""
+"""The rules of node checks."""
 
 from __future__ import annotations
 

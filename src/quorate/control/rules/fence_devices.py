@@ -1,4 +1,4 @@
-"""The rules of fence devices (decision 0061)."""
+"""The rules of fence devices."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rule that a cluster relies on fencing only while each node has proven fence devices (decision 0470)."""
+"""The rule that a cluster relies on fencing only while each node has proven fence devices."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules of nodes and of their fault domains (decision 0187).
+"""The rules of nodes and of their fault domains.
 
 A new weight is refused if the remaining voters would have no quorum. Changes of nodes are serialized, because two
 concurrent commands could each rely on the vote that the other removes.

@@ -1,4 +1,4 @@
-"""Validate a new or changed Replicated Disk against the other resources of the cluster (decision 0267)."""
+"""Validate a new or changed Replicated Disk against the other resources of the cluster."""
 
 from __future__ import annotations
 

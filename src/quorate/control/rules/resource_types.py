@@ -1,4 +1,4 @@
-"""The rules of registered resource types (decision 0231)."""
+"""The rules of registered resource types."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide when a node sends an alert on its own, because the cluster cannot record alerts in etcd (decision 0275)."""
+"""Decide when a node sends an alert on its own, because the cluster cannot record alerts in etcd."""
 
 from __future__ import annotations
 

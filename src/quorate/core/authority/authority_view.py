@@ -30,7 +30,7 @@ class AuthorityView:
         self.pending_voters: frozenset[int] = frozenset()
         """Nodes whose etcd vote is being added or removed. Quorum calculations must hold either way."""
         self.has_tie_breaker = False
-        """True with a light witness or a fenced pair: then any voter alone can become a majority (decision 0035)."""
+        """True with a light witness or a fenced pair: then any voter alone can become a majority."""
         self.position = StorePosition(0, 0)
         self.coordinator: Versioned[CoordinatorRecord] | None = None
         self.members: dict[int, Versioned[MemberRecord]] = {}

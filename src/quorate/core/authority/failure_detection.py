@@ -39,7 +39,7 @@ IMMEDIATE_TAKEOVER_NODES = 2
 
 
 def takeover_stagger_s(context: StepContext, coordinator: int) -> float:
-    """Return how long this node waits before it marks the coordinator as suspected in etcd (decision 0269).
+    """Return how long this node waits before it marks the coordinator as suspected in etcd.
 
     The nodes use different delays, because only one write can succeed, and the others would only add load to etcd.
     """

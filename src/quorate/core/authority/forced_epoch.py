@@ -1,4 +1,4 @@
-"""Detect from a peer's heartbeats that an operator has forced quorum on that peer (decisions 0033 and 0279).
+"""Detect from a peer's heartbeats that an operator has forced quorum on that peer.
 
 Forcing quorum forks etcd's history into a new *timeline*. The leader's term, or *epoch*, encodes the timeline number.
 """

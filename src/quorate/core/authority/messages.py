@@ -71,7 +71,7 @@ class SentinelDesiredState:
     lease_times: LeaseTimes | None = None
     """The lease and self-fencing times that this node's member record allows; None before the first join."""
     may_rest: tuple[Peer, ...] = ()
-    """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator (decision 0268)."""
+    """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator."""
     keeps_running: bool = False
     """True if resources keep running after the lease expires. The member record must allow that (rule 18)."""
 

@@ -1,4 +1,4 @@
-"""Choose a longer lease while the lease can be renewed only through etcd (design §4 rule 17, decision 0280).
+"""Choose a longer lease while the lease can be renewed only through etcd (design §4 rule 17).
 
 Heartbeat acknowledgements from other nodes keep a lease alive while the daemon or etcd restarts. A node that is alone
 gets none, so with the usual lease such a restart would interrupt its groups.

@@ -1,7 +1,7 @@
 """Debounce the results of a node check (such as a gateway ping), and decide when to write them to etcd.
 
 A node writes its result whenever the result changes. If the check fails on another node, this node repeats the check
-and writes a passing result again (decision 0252).
+and writes a passing result again.
 """
 
 from __future__ import annotations

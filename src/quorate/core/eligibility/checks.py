@@ -1,4 +1,4 @@
-"""Evaluate node checks (such as a gateway ping) and node labels for the placement of a group (decision 0252).
+"""Evaluate node checks (such as a gateway ping) and node labels for the placement of a group.
 
 A label is a hard constraint. A check only ranks the nodes, so it can never leave a group without a node.
 """

@@ -1,4 +1,4 @@
-"""Check whether a node has the resource types that a group needs, and find version skew (decision 0165).
+"""Check whether a node has the resource types that a group needs, and find version skew.
 
 Different versions do not prevent a move, because a type is upgraded node by node.
 """

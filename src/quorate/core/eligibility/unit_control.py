@@ -1,4 +1,4 @@
-"""Decide from all nodes' reports whether a node may run a group's systemd units (decision 0162)."""
+"""Decide from all nodes' reports whether a node may run a group's systemd units."""
 
 from __future__ import annotations
 

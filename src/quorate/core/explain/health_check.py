@@ -1,4 +1,4 @@
-"""Describe the result of a resource's health check, and its consequences (decision 0214)."""
+"""Describe the result of a resource's health check, and its consequences."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Explain nodes that keep their groups running without a majority (decision 0470)."""
+"""Explain nodes that keep their groups running without a majority."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Place the instances of a cloned group, and move the groups that depend on an instance (decision 0259).
+"""Place the instances of a cloned group, and move the groups that depend on an instance.
 
 Each instance has an assignment: an etcd record that tells a node to run or stop the instance. An instance counts toward
 the configured number of instances until its node has reported the stop or is fenced.

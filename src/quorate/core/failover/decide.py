@@ -341,7 +341,7 @@ def _fail_over(
     return result_from_assignment(made, current.owner, best.node)
 
 
-# Move a group to the node whose existing data an administrator has chosen to adopt (decision 0250).
+# Move a group to the node whose existing data an administrator has chosen to adopt.
 def _move_to_adopted_data(
     placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:

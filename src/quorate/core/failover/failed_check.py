@@ -1,4 +1,4 @@
-"""Move a group off a node that fails a node check, such as a ping to the gateway (decision 0252).
+"""Move a group off a node that fails a node check, such as a ping to the gateway.
 
 The target node must have passed the check *after* learning that the owner failed it. So if all nodes lose their
 gateway, nothing moves, even if they notice the loss at different times.

@@ -57,7 +57,7 @@ def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, t
 def next_failover_at_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall-clock time from which the group may fail over again; infinity if its settings forbid it.
 
-    Once the failover limit is reached, each further failover waits for a growing backoff (decision 0271).
+    Once the failover limit is reached, each further failover waits for a growing backoff.
     """
     recent, limit = recent_failovers(view, group, current, time), failover_limit(view, group)
     if len(recent) < limit:

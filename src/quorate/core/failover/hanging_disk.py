@@ -1,4 +1,4 @@
-"""Decide whether to reset a node because I/O to the shared disk of one of its groups hangs (decision 0284).
+"""Decide whether to reset a node because I/O to the shared disk of one of its groups hangs.
 
 Writes that are queued in the node's kernel can still reach the disk, so the group cannot fail over without a reset.
 """

@@ -1,4 +1,4 @@
-"""Choose the node from which a new replicated resource gets its initial data (decision 0213).
+"""Choose the node from which a new replicated resource gets its initial data.
 
 The chosen node's data overwrites all other copies. So every possible owner must first report whether it has data.
 """

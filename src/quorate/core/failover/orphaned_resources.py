@@ -1,4 +1,4 @@
-"""Decide which OCF resources a node probes as possible orphans, and which of them it may stop (decision 0208)."""
+"""Decide which OCF resources a node probes as possible orphans, and which of them it may stop."""
 
 from __future__ import annotations
 

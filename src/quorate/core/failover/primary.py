@@ -1,4 +1,4 @@
-"""Choose the node whose replica is promoted to primary (decision 0202).
+"""Choose the node whose replica is promoted to primary.
 
 A group with a replicated resource never moves directly, because the target's replica may lack acknowledged changes. The
 group first stays stopped (phase *choose*) while the replicas report their replication positions.

@@ -1,4 +1,4 @@
-"""Collect the positions that a group's replicas report while the cluster chooses a primary (decision 0202)."""
+"""Collect the positions that a group's replicas report while the cluster chooses a primary."""
 
 from __future__ import annotations
 

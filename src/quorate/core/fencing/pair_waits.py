@@ -1,4 +1,4 @@
-"""Decide when a node of a fenced pair fences its peer, so that both are rarely powered off (decision 0471).
+"""Decide when a node of a fenced pair fences its peer, so that both are rarely powered off.
 
 Safety does not depend on these waits. All times are seconds since boot.
 """

@@ -47,7 +47,7 @@ def meets_proof_level(proof: StopProof, level: ProofLevel) -> bool:
 def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
     """Return the proof level (lease, watchdog or fenced) that a resource requires before it fails over."""
     if _is_on_replicated_disk(view, spec):
-        return "lease"  # each node writes to a separate disk (decision 0267)
+        return "lease"  # each node writes to a separate disk
     return "watchdog" if spec.required_proof == "lease" and kill_unsafe_reason(view, spec) else spec.required_proof
 
 

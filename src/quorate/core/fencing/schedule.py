@@ -1,4 +1,4 @@
-"""Decide when this node begins to fence another one, and when it tries again (decision 0061)."""
+"""Decide when this node begins to fence another one, and when it tries again."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Decide which nodes must be fenced, which node calls the fence agents, and in which order the devices are tried.
 
-A node is fenced only after a peer has recorded in etcd that it suspects the node (design §4 rule 10, decision 0061).
+A node is fenced only after a peer has recorded in etcd that it suspects the node (design §4 rule 10).
 For redundancy, both that peer and the cluster's coordinator call the fence agents. Fencing twice does no harm.
 """
 

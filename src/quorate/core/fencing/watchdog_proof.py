@@ -1,4 +1,4 @@
-"""Decide when the watchdog of a lost node has certainly reset that node (design §4 rule 7, decision 0066).
+"""Decide when the watchdog of a lost node has certainly reset that node (design §4 rule 7).
 
 A node stops feeding its watchdog if its lease has expired and resources still run. So one watchdog timeout after the
 node was declared down, it has either stopped its resources or been reset. The coordinator (the leader node) then

@@ -18,7 +18,7 @@ from quorate.model.resources.workload import Assignment, Reason
 def predicted_replica_statuses(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
     """Yield the etcd key and status that each intact, live replica would report in a primary election.
 
-    Synchronous standbys are assumed to be up to date (decision 0202). So are asynchronous standbys, if the primary
+    Synchronous standbys are assumed to be up to date. So are asynchronous standbys, if the primary
     stops cleanly. A standby with a large replication lag is instead assumed to rank below those without one.
     """
     spec = replicated_resource(view, assignment.group)

@@ -1,4 +1,4 @@
-"""Notice that a resource does not listen on a port that it had on its previous owner (decision 0440)."""
+"""Notice that a resource does not listen on a port that it had on its previous owner."""
 
 from __future__ import annotations
 

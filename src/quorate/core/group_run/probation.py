@@ -1,6 +1,6 @@
 """Find the resources "on probation", which have never been online with their current configuration.
 
-Each node's status lists the configurations (specs) with which a resource has been online (decision 0091).
+Each node's status lists the configurations (specs) with which a resource has been online.
 """
 
 from __future__ import annotations

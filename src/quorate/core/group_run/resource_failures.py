@@ -129,7 +129,7 @@ def _may_try_other_nodes(
 
     The settings may be wrong, so the failover normally waits for one retry. A resource that has never been online at
     all must not move a running group. It must not move a replicated group either, because this node may have the only
-    copy of the data (decision 0271).
+    copy of the data.
     """
     if run.proven_digests and (run.failed_while_proven or run.counts.retries):
         return True

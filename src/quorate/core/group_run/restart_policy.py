@@ -9,7 +9,7 @@ restarts. A resource that cannot start on this node asks for a failover at once.
 never does.
 
 Once the quick restarts are used up or skipped, the resource is retried indefinitely with exponential backoff. The delay
-doubles from 30 s up to `retry_period_on_failure_ms` (decision 0215). Disabling restarts also disables retries.
+doubles from 30 s up to `retry_period_on_failure_ms`. Disabling restarts also disables retries.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Decide whether a group must wait before it starts.
 
-A group always waits until all nodes ensure that only the cluster can start its systemd units (decision 0162). It then
+A group always waits until all nodes ensure that only the cluster can start its systemd units. It then
 waits for its start delay, its dependencies, higher-priority groups, and the limit on concurrent starts. A user can
-override these four waits. The built-in group with the cluster's own virtual IP skips them (decision 0174).
+override these four waits. The built-in group with the cluster's own virtual IP skips them.
 
 Only starts are affected: a running group keeps running if a group that it depends on fails.
 """

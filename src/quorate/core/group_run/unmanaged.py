@@ -1,4 +1,4 @@
-"""Handle servers and VMs that the cluster should manage, but that were started outside it (decision 0298)."""
+"""Handle servers and VMs that the cluster should manage, but that were started outside it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide when an unhealthy instance of a cloned group stops attracting traffic (decision 0276).
+"""Decide when an unhealthy instance of a cloned group stops attracting traffic.
 
 The instance takes its *ingress* resources offline: its routed IP addresses and load balancer probe ports. It does so
 only if another instance is healthy, so a check that fails on all nodes takes nothing offline.

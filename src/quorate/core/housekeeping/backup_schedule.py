@@ -1,4 +1,4 @@
-"""Decide when the next scheduled backup is due, and report problems with scheduled backups (decision 0074).
+"""Decide when the next scheduled backup is due, and report problems with scheduled backups.
 
 The backup status is in etcd, so any node can continue the schedule. A failed backup is retried after at most
 `BACKUP_RETRY_INTERVAL_S`.

@@ -1,4 +1,4 @@
-"""Choose the change-history records and expired tokens to delete, by age and by count (decision 0073).
+"""Choose the change-history records and expired tokens to delete, by age and by count.
 
 Records younger than `MIN_HISTORY_RETENTION_S` are always kept, so that a client that lost a response can check whether
 its change was committed.

@@ -1,4 +1,4 @@
-"""Rotate the cryptographic keys that all nodes share, in three crash-safe steps (decision 0151).
+"""Rotate the cryptographic keys that all nodes share, in three crash-safe steps.
 
 Nodes can communicate throughout the rotation. A node that is down is skipped, and fetches the current keys from its
 peers when it starts.

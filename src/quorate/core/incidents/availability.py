@@ -1,4 +1,4 @@
-"""Compute the updates to each group's stored downtime statistics (decision 0188).
+"""Compute the updates to each group's stored downtime statistics.
 
 An interruption (a period of downtime) is stored when it ends. One that lasts over a minute is also stored while it is
 ongoing, so that a restart of all nodes does not lose its start time.

@@ -1,4 +1,4 @@
-"""Determine since when each group has been down, and why (decision 0188).
+"""Determine since when each group has been down, and why.
 
 Every node computes this from etcd, but only the coordinator (the cluster's leader) stores the results. A new
 coordinator therefore also knows the outages that the previous one had not stored yet.

@@ -1,4 +1,4 @@
-"""Track requested moves of groups, and measure the downtime of each group (decision 0183).
+"""Track requested moves of groups, and measure the downtime of each group.
 
 One record covers all moves of one request, such as a node drain. A request is identified by its etcd revision.
 

@@ -1,4 +1,4 @@
-"""Decide which nodes probe a group's virtual IP, and when clients count as not served (decision 0441).
+"""Decide which nodes probe a group's virtual IP, and when clients count as not served.
 
 The owner's own health check does not pass through the network or the firewall, so other nodes repeat it. A failed probe
 is only reported. Nothing is restarted or moved for it.

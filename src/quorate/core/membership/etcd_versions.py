@@ -1,4 +1,4 @@
-"""Collect the etcd versions that nodes report, and reject unsafe upgrades and downgrades (decision 0246)."""
+"""Collect the etcd versions that nodes report, and reject unsafe upgrades and downgrades."""
 
 from __future__ import annotations
 

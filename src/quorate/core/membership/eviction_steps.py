@@ -1,4 +1,4 @@
-"""Decide the next step of a node's eviction, or what blocks it (decision 0040).
+"""Decide the next step of a node's eviction, or what blocks it.
 
 The node first leaves the cluster, because its records must not be deleted while it may hold a lease. Then
 `core.quorum.votes` removes its vote and its etcd member. Finally its records are deleted. Each step is derived from the
@@ -48,7 +48,7 @@ NO_EVICTION_STEP: Final = EvictionWait()
 def vote_removal_obstacle(view: ClusterView, node: int) -> str:
     """Return why the node's etcd vote cannot be removed now, or "" if it can.
 
-    The remaining voters must keep quorum, whether or not a pending change of voters takes effect (decision 0014).
+    The remaining voters must keep quorum, whether or not a pending change of voters takes effect.
     """
     up = view.able_to_vote()
     settled, pending = view.authority.voters, view.authority.pending_voters

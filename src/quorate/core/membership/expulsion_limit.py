@@ -1,4 +1,4 @@
-"""Limit how many nodes the cluster may declare down per period without an operator (decision 0065).
+"""Limit how many nodes the cluster may declare down per period without an operator.
 
 Every node failure in the period counts, unless the node was only unreachable and now asks to rejoin. A power-off test
 is no failure.

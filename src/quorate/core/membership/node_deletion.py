@@ -1,10 +1,10 @@
-"""Delete all records of an evicted node from the cluster database (decision 0040).
+"""Delete all records of an evicted node from the cluster database.
 
 The node's statuses and the references to it are removed first, in several transactions if there are many. The
 last transaction deletes the node itself. It also starts a rotation of the cluster's shared keys, because the evicted
 machine still has them.
 
-If the node is being replaced, its references are not removed, but passed on to its successor (decision 0462).
+If the node is being replaced, its references are not removed, but passed on to its successor.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Keep nodes that fail repeatedly out of the cluster for some time (decision 0042).
+"""Keep nodes that fail repeatedly out of the cluster for some time.
 
 Each unclean stop of a node counts as one failure, except in an outage of the whole cluster or in a power-off test. A
 node cannot rejoin until its last failure is recorded. If its failures within an hour reach the threshold, it is

@@ -1,4 +1,4 @@
-"""Decide how the cluster ends a rolling update whose client has rebooted its own machine (decision 0460)."""
+"""Decide how the cluster ends a rolling update whose client has rebooted its own machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide which node may upgrade in place now. Only one node does so at a time (decision 0194)."""
+"""Decide which node may upgrade in place now. Only one node does so at a time."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide which releases may work together, and when a cluster may use new features (decision 0043)."""
+"""Decide which releases may work together, and when a cluster may use new features."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ def are_path_reports_staggered(view: ClusterView) -> bool:
 
 
 def path_report_delay_s(view: ClusterView, node: int, timings: Timings) -> float:
-    """Return a node's delay in seconds before it reports its heartbeat connectivity to etcd (decision 0269).
+    """Return a node's delay in seconds before it reports its heartbeat connectivity to etcd.
 
     When a node joins or fails, every other node writes a new status, and all nodes must read all of them. So in a large
     cluster these writes are staggered, and begin only when the failover is over.

@@ -1,4 +1,4 @@
-"""Pause the heartbeats between two nodes while no lease and no vote depends on them (decision 0268).
+"""Pause the heartbeats between two nodes while no lease and no vote depends on them.
 
 A node pauses its heartbeats to a peer once it has seen that all networks to that peer work. It also suspends its
 timeout for that peer. When the pause ends, the node sends heartbeats until it has checked the networks again.

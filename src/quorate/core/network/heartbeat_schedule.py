@@ -1,4 +1,4 @@
-"""Schedule a node's heartbeats in phase with those of the other nodes, to minimize wakeups (decision 0199).
+"""Schedule a node's heartbeats in phase with those of the other nodes, to minimize wakeups.
 
 The coordinator (the cluster's leader) sends by its own timer. Every other node sends half an interval after the
 coordinator's heartbeat arrives, or by its own timer if none arrives.

@@ -1,4 +1,4 @@
-"""Decide from the nodes' reports whether a group would start on a node (decision 0431).
+"""Decide from the nodes' reports whether a group would start on a node.
 
 Readiness only ranks nodes, and delays failbacks and planned moves. A node without a current result counts as ready, so
 no takeover ever waits for a check.

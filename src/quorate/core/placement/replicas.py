@@ -1,4 +1,4 @@
-"""Decide which nodes have a replica of a resource, and so can become its primary (decision 0202)."""
+"""Decide which nodes have a replica of a resource, and so can become its primary."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decide which of two nodes may continue alone, with fence devices as the only tie-breaker (decision 0471).
+"""Decide which of two nodes may continue alone, with fence devices as the only tie-breaker.
 
 While both nodes have all changes, each keeps a ticket in memory, bound to the other's. A node may continue alone if it
 still has its ticket, and knows that the other one is gone. Two tickets cannot both outlive each other, so safety needs
@@ -41,7 +41,7 @@ class PairInputs(LocalValue):
     leaderless_s: float | None
     """For how long the local etcd member has had no leader; None if it has one."""
     in_sync: bool
-    """True if both nodes have applied both votes, and a later change needed both (the conditions of decision 0035)."""
+    """True if both nodes have applied both votes, and a later change needed both (as for a light witness)."""
     temporary_member_runs: bool = False
     offer: PeerOffer | None = None
     heard_boot_ids: frozenset[str] = frozenset()

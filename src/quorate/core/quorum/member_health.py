@@ -1,4 +1,4 @@
-"""Detect that a node's etcd member is unresponsive, has a slow disk, or has corrupt data (decision 0077).
+"""Detect that a node's etcd member is unresponsive, has a slow disk, or has corrupt data.
 
 A member is unresponsive after `MEMBER_UNRESPONSIVE_AFTER_S` without a response. A disk is slow if the mean fsync time
 reaches `SLOW_FSYNC_MS` in two consecutive intervals. Corruption is found by comparing the members' data hashes at one

@@ -1,4 +1,4 @@
-"""Decide whether a node may rebuild its etcd member without an operator (decisions 0130 and 0134).
+"""Decide whether a node may rebuild its etcd member without an operator.
 
 If a node's machine was cloned, a rebuild on one machine would take the etcd member away from the other. So there is no
 automatic rebuild while a clone may exist.
@@ -40,7 +40,7 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
 def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec) -> NodeSpec | None:
     """Return the other voter if `node` is one of exactly two voters and there is no witness; else None.
 
-    In such a cluster, the other voter has every committed change (decision 0281).
+    In such a cluster, the other voter has every committed change.
     """
     voters = {spec.node: spec for spec in nodes if spec.votes}
     if quorum.kind or len(voters) != 2 or node not in voters or any(spec.vote_pending for spec in nodes):

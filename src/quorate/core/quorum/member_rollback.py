@@ -1,4 +1,4 @@
-"""Detect that the disk of a node's etcd member was rolled back, before the member starts (decision 0130).
+"""Detect that the disk of a node's etcd member was rolled back, before the member starts.
 
 If a voter's disk is restored from an older image, a majority may lack a committed change and elect a leader without it.
 So every node remembers the Raft log positions of its peers. Before a node starts its member, it asks the peers which

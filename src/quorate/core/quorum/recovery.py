@@ -1,4 +1,4 @@
-"""Decide how a node that has lost quorum can get a working cluster database again (decision 0279).
+"""Decide how a node that has lost quorum can get a working cluster database again.
 
 The node's own list of voters may be stale, so the decision also uses the etcd state in the peers' heartbeats.
 """

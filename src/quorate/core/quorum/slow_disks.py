@@ -1,4 +1,4 @@
-"""Detect that an etcd member needs a long election timeout: its disk is slow, or its elections fail (decision 0480).
+"""Detect that an etcd member needs a long election timeout: its disk is slow, or its elections fail.
 
 A member writes each vote to its WAL before it sends the vote. If that takes longer than the election timeout, the
 candidate has begun the next election by then. So no election succeeds until the timeout is longer.

@@ -1,4 +1,4 @@
-"""Decide whether a stopping node gives up its vote, so that the others keep quorum (decision 0136).
+"""Decide whether a stopping node gives up its vote, so that the others keep quorum.
 
 For example, if one of two voters stopped and kept its vote, the remaining node would lose quorum. `core.quorum.votes`
 removes the vote, and the node gets it back after its next start.

@@ -27,7 +27,7 @@ More voters would make every write slower, and the cluster would hardly survive 
 this number do everything except vote."""
 
 LIGHT_WITNESS_VOTER_COUNT: Final = 2
-"""The number of voters in a cluster with a light witness (decision 0035)."""
+"""The number of voters in a cluster with a light witness."""
 
 
 def majority_size(voters: int) -> int:

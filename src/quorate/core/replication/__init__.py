@@ -1,1 +1,1 @@
-"""Decide which replica of a resource becomes primary, without losing acknowledged changes (decision 0202)."""
+"""Decide which replica of a resource becomes primary, without losing acknowledged changes."""

@@ -1,7 +1,7 @@
 """Make the data on one node authoritative at an operator's request, such as after a restore.
 
 The data gets a new data set id. Replicas with the old id cannot become primary, even if they have newer changes. The
-code calls this an *adoption* (decision 0250).
+code calls this an *adoption*.
 """
 
 from __future__ import annotations

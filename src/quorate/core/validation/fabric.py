@@ -1,4 +1,4 @@
-"""Choose a fabric prefix that no machine uses, and judge the connections between fabric addresses (decision 0450)."""
+"""Choose a fabric prefix that no machine uses, and judge the connections between fabric addresses."""
 
 from __future__ import annotations
 

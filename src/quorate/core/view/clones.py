@@ -1,4 +1,4 @@
-"""Determine the health of a cloned group's instances, and where dependent groups can run (decision 0259)."""
+"""Determine the health of a cloned group's instances, and where dependent groups can run."""
 
 from __future__ import annotations
 

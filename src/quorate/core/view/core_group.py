@@ -1,4 +1,4 @@
-"""Find the virtual IPs and DNS names at which clients reach the cluster itself (decision 0174).
+"""Find the virtual IPs and DNS names at which clients reach the cluster itself.
 
 These are resources of the built-in core group. The cluster property `address` sets the main virtual IP.
 """

@@ -18,7 +18,7 @@ MAX_TRACKED_FUTURE_TIMES: Final = 10_000
 
 
 class FutureTimestampTracker(MutableState):
-    """Remembers when this node first saw each stored timestamp that was in the future (decision 0216).
+    """Remembers when this node first saw each stored timestamp that was in the future.
 
     Clock skew causes such timestamps. A delay measured from a future timestamp could keep a group offline for hours. So
     the delay is measured from when this node first saw the timestamp.

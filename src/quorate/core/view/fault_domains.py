@@ -1,4 +1,4 @@
-"""Determine which fault domains contain which nodes (decision 0187).
+"""Determine which fault domains contain which nodes.
 
 A fault domain exists if it was created explicitly, or if a node names it. Names are unique and case-insensitive.
 """

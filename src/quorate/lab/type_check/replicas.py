@@ -314,7 +314,7 @@ def check_replicas(
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
     """Create the group with its virtual IP and the replicas, and bring it online. May raise LabError."""
     address = ("--type", "IP Address", "--set", f"address={TEST_VIRTUAL_IP}", "--set", "prefix_length=24")
-    # After a full stop, the group must not wait for a node that the test has powered off (decision 0083).
+    # After a full stop, the group must not wait for a node that the test has powered off.
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
     scenario.cli(1, "group", "create", TEST_GROUP_NAME)
     scenario.cli(1, "resource", "create", "address", "--group", TEST_GROUP_NAME, *address)

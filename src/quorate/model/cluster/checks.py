@@ -1,4 +1,4 @@
-"""Node checks, which test whether a node is fit to own groups, and their results (decision 0252).
+"""Node checks, which test whether a node is fit to own groups, and their results.
 
 A node check is configured once, and every node runs it on itself, for example by pinging the gateway. For the health
 checks of resources, see `model.resources.health_check`.
@@ -25,7 +25,7 @@ class CheckSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     targets: tuple[str, ...] = ()
     """What the check probes. It passes if any target does."""
     user: str = ""

@@ -1,6 +1,6 @@
 """Records of drills: failures injected on purpose, to verify that the cluster handles them.
 
-`core.drills` decides when a drill may start and when it ends (decision 0189).
+`core.drills` decides when a drill may start and when it ends.
 """
 
 from __future__ import annotations

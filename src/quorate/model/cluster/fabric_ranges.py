@@ -1,4 +1,4 @@
-"""The address ranges from which a default fabric prefix is chosen (decision 0450)."""
+"""The address ranges from which a default fabric prefix is chosen."""
 
 from __future__ import annotations
 

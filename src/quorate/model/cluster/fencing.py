@@ -55,7 +55,7 @@ class FenceDevice(Value, frozen=True, kw_only=True):
 
     name: str
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     agent: str
     """Name of the fence agent, which each node looks up in its own fence agent directory."""
     plugs: dict[str, str] = {}

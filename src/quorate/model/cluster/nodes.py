@@ -50,7 +50,7 @@ class NodeSpec(Value, frozen=True, kw_only=True):
     peer_port: int = 7403
     """The TCP port on which the node's etcd member talks to the other members."""
     awaits_machine: bool = False
-    """True if the node replaces an evicted one, and its new machine has not joined yet (decision 0462)."""
+    """True if the node replaces an evicted one, and its new machine has not joined yet."""
     tested_fence_devices: tuple[str, ...] | None = None
     """After a change of machine: the only fence devices that count for this node, as `NAME:DIGEST`. None: all."""
 
@@ -157,7 +157,7 @@ class NodeIntent(Value, frozen=True, kw_only=True):
 
 
 class RebuildHold(Value, frozen=True, kw_only=True):
-    """Holds back a cluster that was rebuilt from a backup, because the original may still run (decision 0463)."""
+    """Holds back a cluster that was rebuilt from a backup, because the original may still run."""
 
     machines: tuple[str, ...]
     """The names and addresses of the original's nodes, such as `n1 (10.77.1.1)`."""

@@ -1,4 +1,4 @@
-"""The stored progress of `quorate cluster upgrade` (decision 0460).
+"""The stored progress of `quorate cluster upgrade`.
 
 The client executes each step, and records it here first. So another client can continue after an interruption.
 """

@@ -1,4 +1,4 @@
-"""This software's version, and its protocol release numbers (decision 0043).
+"""This software's version, and its protocol release numbers.
 
 `VERSION` is for display only. Compatibility depends on `PROTOCOL_RELEASE`, which is incremented whenever older software
 would misread new records or datagrams. `core.membership.versions` compares the releases of nodes.

@@ -1,4 +1,4 @@
-"""The timeouts and check intervals that administrators have set for resource types (decision 0412).
+"""The timeouts and check intervals that administrators have set for resource types.
 
 The cluster property `type_defaults` holds them, each as `TYPE.PROPERTY=MILLISECONDS`.
 """

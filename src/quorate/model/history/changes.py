@@ -1,4 +1,4 @@
-"""Records of the old and new values of each configuration change (decision 0072).
+"""Records of the old and new values of each configuration change.
 
 The values are written in the same etcd transaction as the change and its audit record. Transactions have a size limit,
 so large values are compressed.

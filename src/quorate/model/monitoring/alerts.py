@@ -23,7 +23,7 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
 
     name: str
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     mode: AlertMode = field(name="way")
     target: str
     """The mail addresses, the URL of the webhook, or the path of the command. Empty if the URL is a secret."""

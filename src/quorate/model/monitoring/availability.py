@@ -1,4 +1,4 @@
-"""Records of each group's downtime, by month and cause (decision 0188).
+"""Records of each group's downtime, by month and cause.
 
 `core.incidents.interruptions` detects the outages. Timestamps are Unix times, and are used only for reports.
 """

@@ -1,4 +1,4 @@
-"""What a node reports about its probes of the virtual IPs of other nodes' groups (decision 0441)."""
+"""What a node reports about its probes of the virtual IPs of other nodes' groups."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The etcd versions that nodes report, and which upgrades are safe (decision 0246).
+"""The etcd versions that nodes report, and which upgrades are safe.
 
 etcd uses the data format of the oldest major.minor version among its members. Once all members have been upgraded to
 the next minor version, etcd converts the data irreversibly.

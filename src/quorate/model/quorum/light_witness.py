@@ -1,6 +1,6 @@
 """The record of a light witness: a file share or object store that breaks ties between two nodes.
 
-`core.quorum.light_witness` decides which node may write this record (design §3, decision 0035).
+`core.quorum.light_witness` decides which node may write this record (design §3).
 """
 
 from __future__ import annotations

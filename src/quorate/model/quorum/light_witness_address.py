@@ -1,4 +1,4 @@
-"""Parse the address of a light witness: a tiebreaker on a file share or in an object store (decision 0036).
+"""Parse the address of a light witness: a tiebreaker on a file share or in an object store.
 
 The address is stored in the cluster database, so it never contains credentials. The valid forms are (design §3):
 

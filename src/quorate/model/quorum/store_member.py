@@ -1,4 +1,4 @@
-"""Data types for a node's health report about its local etcd member and disks (decision 0077)."""
+"""Data types for a node's health report about its local etcd member and disks."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class EtcdMemberStatus(Value, frozen=True, kw_only=True):
     """The TCP port that another program uses, so that the member cannot start. 0 means none. `detail` names the
     program."""
     age: DiskDivergence = ""
-    """How the member's disk compares with the store (decision 0130). Empty unless that causes a failure."""
+    """How the member's disk compares with the store. Empty unless that causes a failure."""
     data_difference: str = ""
     """A description of the difference between the data of this member and of another one, if no majority can decide
     which is right."""

@@ -1,4 +1,4 @@
-"""Names for OCF resource agents, and the list of agents that Quorate does not support (decision 0164)."""
+"""Names for OCF resource agents, and the list of agents that Quorate does not support."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Derive the instances of a cloned group: one ordinary group for each node (decision 0259).
+"""Derive the instances of a cloned group: one ordinary group for each node.
 
 etcd stores only the cloned group. An instance never moves to another node. Its ID ends with the node number (`ID@2`),
 and its name ends with the node name (`proxy@node2`).

@@ -1,4 +1,4 @@
-"""A resource's user-defined health check: an HTTP request, a TCP connection or a command (decision 0214).
+"""A resource's user-defined health check: an HTTP request, a TCP connection or a command.
 
 Any resource can have such a check, in addition to the built-in checks of its resource type.
 """

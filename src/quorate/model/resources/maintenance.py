@@ -1,4 +1,4 @@
-"""Records of maintenance mode: who enabled it, why, and until when (decision 0084)."""
+"""Records of maintenance mode: who enabled it, why, and until when."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Maintenance(Value, frozen=True, kw_only=True):
 
 
 class ResourceMaintenance(Maintenance, frozen=True, kw_only=True):
-    """Maintenance mode for one resource: its failed health checks are ignored (decision 0110)."""
+    """Maintenance mode for one resource: its failed health checks are ignored."""
 
     number: int
     """The number of the assignment for which the maintenance is valid. A move or a restart of the owner creates a new

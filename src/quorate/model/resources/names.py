@@ -1,4 +1,4 @@
-"""Qualified resource names, such as `web/address`. A plain name is unique only in its group (decision 0245)."""
+"""Qualified resource names, such as `web/address`. A plain name is unique only in its group."""
 
 from __future__ import annotations
 

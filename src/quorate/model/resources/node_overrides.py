@@ -1,4 +1,4 @@
-"""Per-node overrides of a resource's properties: `network@n2` sets `network` on node n2 (decision 0255).
+"""Per-node overrides of a resource's properties: `network@n2` sets `network` on node n2.
 
 Overrides are stored with the resource's other properties. The stored key has the node's number instead of its name, so
 that the node can be renamed.

@@ -1,4 +1,4 @@
-"""Digests that identify the known-good configurations of a resource (decisions 0091 and 0214).
+"""Digests that identify the known-good configurations of a resource.
 
 A configuration is known-good once the resource has been online with it. Until then the resource is on *probation*: its
 failure does not move the rest of its group. The health check settings have a separate digest.

@@ -1,4 +1,4 @@
-"""Readiness: whether an existing resource would start on a node, and how the node's files compare (decision 0431).
+"""Readiness: whether an existing resource would start on a node, and how the node's files compare.
 
 A node's daemon sends a `ReadinessBatch` to a subprocess, and stores the results in one `ReadinessStatus`.
 """

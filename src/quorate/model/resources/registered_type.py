@@ -1,4 +1,4 @@
-"""Defines a resource type whose code the cluster stores for all nodes (decision 0231)."""
+"""Defines a resource type whose code the cluster stores for all nodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Device paths and ports of replicated disks, which use DRBD (decision 0267)."""
+"""Device paths and ports of replicated disks, which use DRBD."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ MAX_NODES: Final = 64
 
 KERNEL_ENFORCED_HANDLE_KINDS: Final = frozenset({"process", "address", "unit"})
 """The kinds of OS objects that the kernel removes within the stop timeout, even if no Quorate process works
-(decision 0021, design §2). For units it needs systemd or one Quorate process (decision 0162)."""
+(design §2). For units it needs systemd or one Quorate process."""
 
 
 DISK_HANDLE_KINDS: Final = frozenset({"file_system", "replicated_disk"})
@@ -143,9 +143,7 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def required_proof(self) -> ProofLevel:
         """The event that failover must wait for after a node is lost: `lease` expiry or a `watchdog` reset."""
-        harmless = KERNEL_ENFORCED_HANDLE_KINDS | {
-            "replicated_disk"
-        }  # the old primary can acknowledge no write (decision 0267)
+        harmless = KERNEL_ENFORCED_HANDLE_KINDS | {"replicated_disk"}  # the old primary can acknowledge no write
         return "lease" if harmless.issuperset(self.handle_kinds) else "watchdog"
 
     @property

@@ -1,4 +1,4 @@
-"""A node's status report on which resource types it can use (decisions 0165 and 0231)."""
+"""A node's status report on which resource types it can use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Determine how the cluster can reliably stop a systemd unit, from `systemctl show` output (decision 0207).
+"""Determine how the cluster can reliably stop a systemd unit, from `systemctl show` output.
 
 There are three cases:
 

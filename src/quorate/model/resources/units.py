@@ -1,4 +1,4 @@
-"""systemd units that run as resources, and each node's status report about them (decision 0162).
+"""systemd units that run as resources, and each node's status report about them.
 
 A resource of the type `systemd:nginx` runs `nginx.service`. Each node ensures that only the cluster can start this
 unit, even at boot. The resource's group starts only after every node that is up has confirmed this protection.

@@ -1,4 +1,4 @@
-"""Node reports about servers that were started outside the cluster's control (decision 0298)."""
+"""Node reports about servers that were started outside the cluster's control."""
 
 from __future__ import annotations
 

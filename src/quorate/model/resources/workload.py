@@ -53,7 +53,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     group: str
     description: str = ""
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     stored_properties: Mapping[str, PropertyValue] = field(default_factory=dict, name="properties")
     secrets: dict[str, Secret] = {}
     """The encrypted secret properties. They are never in `properties`."""
@@ -110,7 +110,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     asynchronous_nodes: tuple[str, ...] = ()
     never_primary_nodes: tuple[str, ...] = ()
     is_replicated: bool = False
-    """True if the type runs a replica on each possible owner, of which one is the primary (decision 0202)."""
+    """True if the type runs a replica on each possible owner, of which one is the primary."""
     keeps_acknowledged_changes: bool = True
     """False if the type acknowledges changes before a replica has them."""
     required_proof: ProofLevel = "lease"
@@ -172,7 +172,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     preferred_owners: tuple[int, ...] = ()
     auto_failback_type: int = 0
     failover_threshold: int | None = None
@@ -215,7 +215,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     def is_core(self) -> bool:
         """True for the core group, which holds the cluster's own virtual IP.
 
-        The core group starts first, but other groups do not wait for it (decision 0174).
+        The core group starts first, but other groups do not wait for it.
         """
         return self.id == CORE_GROUP_ID
 
@@ -259,7 +259,7 @@ class GroupSetSpec(Value, frozen=True, kw_only=True):
     name: str
     description: str = ""
     managed_by: str = ""
-    """The label of the configuration file that manages this object (decision 0191), or empty."""
+    """The label of the configuration file that manages this object, or empty."""
     groups: tuple[str, ...] = ()
     is_global: bool = False
     startup_setting: int = 1
@@ -399,7 +399,7 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     check: HealthCheckResult | None = None
     """The result of the additional health check. None without a check, or before its first attempt finishes."""
     waits_for_network: bool = False
-    """True while an address of the resource is missing, and is expected back (decision 0217)."""
+    """True while an address of the resource is missing, and is expected back."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
     unsaved_checkpoint: str = ""

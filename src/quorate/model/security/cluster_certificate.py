@@ -1,4 +1,4 @@
-"""The TLS certificate that all nodes present at the cluster's virtual IP (decision 0174)."""
+"""The TLS certificate that all nodes present at the cluster's virtual IP."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The stored form of a secret, which only the cluster's nodes can decrypt (decision 0146)."""
+"""The stored form of a secret, which only the cluster's nodes can decrypt."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Mask secrets that programs print by mistake, in strings and in program output (decision 0227).
+"""Mask secrets that programs print by mistake, in strings and in program output.
 
 Only complete secrets are masked. If prefixes were masked too, a client that can get text into a log could guess a
 secret letter by letter. Callers must therefore mask text before they truncate it, or cut it only between lines.

@@ -1,4 +1,4 @@
-"""Heuristics that recognize secrets, such as passwords, in names and values (decision 0227).
+"""Heuristics that recognize secrets, such as passwords, in names and values.
 
 If the heuristics miss a secret, an administrator can mark it with `--secret-file`.
 """

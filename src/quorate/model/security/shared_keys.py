@@ -1,4 +1,4 @@
-"""The keys that all nodes share, and the steps of their rotation (decision 0151).
+"""The keys that all nodes share, and the steps of their rotation.
 
 These are the keys of the node CA and the user CA, the heartbeat key, and the key that encrypts secrets. An evicted node
 still knows them, so the cluster rotates them after an eviction. The private keys are never stored in etcd.

@@ -53,7 +53,7 @@ class UserCertificate(Value, frozen=True, kw_only=True):
 
 
 class MetricsEndpoint(Value, frozen=True, kw_only=True):
-    """A node's report of the port on which it serves metrics with its self-signed certificate (decision 0461)."""
+    """A node's report of the port on which it serves metrics with its self-signed certificate."""
 
     port: int
     """The TCP port. 0 if the node has none."""

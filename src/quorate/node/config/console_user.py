@@ -1,4 +1,4 @@
-"""Look up the Unix user that runs the web console. That user is never root (decision 0180)."""
+"""Look up the Unix user that runs the web console. That user is never root."""
 
 from __future__ import annotations
 

@@ -200,7 +200,7 @@ class ApiContext:
         self._stop_node()
 
 
-# Run a resource type's preflight check of whether this node has what a new resource needs (decision 0184). The type's
+# Run a resource type's preflight check of whether this node has what a new resource needs. The type's
 # code runs in a separate process, because it can be third-party code, and can block on a disk or a server.
 class PreflightRunner:
     """Runs preflight checks on this node, with limited concurrency."""

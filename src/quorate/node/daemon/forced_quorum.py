@@ -1,4 +1,4 @@
-"""Abandon this node's etcd data after an administrator has forced quorum on another node (decision 0279)."""
+"""Abandon this node's etcd data after an administrator has forced quorum on another node."""
 
 from __future__ import annotations
 

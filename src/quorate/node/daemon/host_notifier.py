@@ -1,7 +1,6 @@
 """Notify resource hosts (the processes that run resources) of changed and deleted resources.
 
-After a change, each host gets the current specs of the affected resources, and compares them with its own copies. See
-decision 0112.
+After a change, each host gets the current specs of the affected resources, and compares them with its own copies.
 """
 
 from __future__ import annotations

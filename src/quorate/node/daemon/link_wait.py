@@ -1,4 +1,4 @@
-"""At startup, wait until the node's network links are up before the node forms a cluster (decision 0067).
+"""At startup, wait until the node's network links are up before the node forms a cluster.
 
 Switches and bonds may bring a link up many seconds after boot. Until then the node receives no heartbeats, and must not
 conclude that it is alone. The wait lasts at most `link_wait_s`, and does not delay joining an active cluster.

@@ -1,4 +1,4 @@
-"""Upgrade this node in place to the installed release, while all groups keep running (decision 0194).
+"""Upgrade this node in place to the installed release, while all groups keep running.
 
 The sentinel (the node's supervisor process) re-executes itself with the new release. Before that, two dry runs test
 that the new release can read the node's files and can resume from the sentinel's saved state.

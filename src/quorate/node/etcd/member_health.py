@@ -1,4 +1,4 @@
-"""Monitor this node's etcd member, and report to the cluster if it fails (decision 0077).
+"""Monitor this node's etcd member, and report to the cluster if it fails.
 
 The node writes the failure report through the other etcd members. The write is rejected if the node's cluster
 membership or its previous report has changed meanwhile (design §4, rule 14).

@@ -1,4 +1,4 @@
-"""Automatically rebuild this node's etcd member if its data is corrupt or was rolled back (decisions 0130, 0281).
+"""Automatically rebuild this node's etcd member if its data is corrupt or was rolled back.
 
 The rebuild is automatic only if all other voters are up and agree on the data, so that nothing can be lost. Otherwise
 an operator must run `quorate node rebuild-member`.

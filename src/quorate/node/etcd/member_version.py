@@ -1,4 +1,4 @@
-"""Report this node's etcd version, and restart its etcd member after a package upgrade (decision 0246).
+"""Report this node's etcd version, and restart its etcd member after a package upgrade.
 
 This module also saves the versions of all etcd members in a file. At startup, the node reads that file to reject an
 unsafe etcd upgrade or downgrade before etcd touches the data.

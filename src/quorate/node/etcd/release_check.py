@@ -1,7 +1,7 @@
 """Check that the installed etcd version has no known data-loss or corruption bugs.
 
 The check runs at the setup and at each start of a node or witness host. It is skipped if only the daemon restarts,
-because the daemon must renew the node's lease quickly (decision 0024).
+because the daemon must renew the node's lease quickly.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Save the Raft log position of a witness host's etcd member on disk (decision 0130).
+"""Save the Raft log position of a witness host's etcd member on disk.
 
 The nodes and the witness host each keep a copy, to detect that the witness host was restored from an old disk image.
 """

@@ -1,4 +1,4 @@
-"""Make a node's processes use new shared keys after the key files have changed (decision 0151)."""
+"""Make a node's processes use new shared keys after the key files have changed."""
 
 from __future__ import annotations
 

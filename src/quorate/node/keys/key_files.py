@@ -1,4 +1,4 @@
-"""Read and write the files with the keys that all nodes share, and rotate the keys (decision 0151).
+"""Read and write the files with the keys that all nodes share, and rotate the keys.
 
 Each rotation step is idempotent. After a crash in a step, the node works with a mix of old and new files and repeats
 the step. The cryptography library is imported lazily, because it uses 10 MB of memory.

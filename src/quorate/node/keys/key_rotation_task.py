@@ -1,4 +1,4 @@
-"""Perform this node's steps in rotating the keys that all nodes share (decision 0151).
+"""Perform this node's steps in rotating the keys that all nodes share.
 
 `core.housekeeping.key_rotation` decides which node takes the next step. A node that was off during a rotation cannot
 reach etcd with its old certificate, so it fetches the current keys from other nodes.

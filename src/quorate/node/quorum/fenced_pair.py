@@ -1,4 +1,4 @@
-"""Let one of two nodes continue alone, with fence devices as the tie-breaker (decision 0471).
+"""Let one of two nodes continue alone, with fence devices as the tie-breaker.
 
 This module collects the inputs of `core.quorum.fenced_pair`, and executes its steps.
 """

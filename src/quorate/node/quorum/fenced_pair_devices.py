@@ -1,4 +1,4 @@
-"""Fence the other node of a fenced pair without the cluster database, and monitor its devices (decision 0471)."""
+"""Fence the other node of a fenced pair without the cluster database, and monitor its devices."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Store the ticket and the survivor record of a node in a fenced pair (decision 0471)."""
+"""Store the ticket and the survivor record of a node in a fenced pair."""
 
 from __future__ import annotations
 

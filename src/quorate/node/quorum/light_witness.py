@@ -1,4 +1,4 @@
-"""Let one of two nodes continue alone, using a light witness: a tie-breaker file or object (decision 0035).
+"""Let one of two nodes continue alone, using a light witness: a tie-breaker file or object.
 
 This module polls the witness and executes the decisions of `core.quorum.light_witness`. The witness stores which node
 has won the tie-break. Only the winner may remove the other node's etcd member, and the witness must keep naming the

@@ -1,4 +1,4 @@
-"""Read and compare-and-swap the record on a light witness: a tie-breaker file or object (decision 0035).
+"""Read and compare-and-swap the record on a light witness: a tie-breaker file or object.
 
 The record says which of the two nodes may continue alone. `core.quorum.light_witness` decides what to write.
 """

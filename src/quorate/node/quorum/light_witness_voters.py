@@ -1,4 +1,4 @@
-"""Query and change the etcd membership of a two-node cluster with a file or object-store witness (decision 0035).
+"""Query and change the etcd membership of a two-node cluster with a file or object-store witness.
 
 This module reads the member list from etcd's peer port, because the client port stays closed until etcd has a leader.
 The local member's ID is saved in a file, so that the member can be found in the list.

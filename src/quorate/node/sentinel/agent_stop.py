@@ -1,4 +1,4 @@
-"""Run the `stop` action of the OCF agents on a node that has lost its lease (decision 0270).
+"""Run the `stop` action of the OCF agents on a node that has lost its lease.
 
 Only an agent can undo the addresses, routes or links that it has set up. A helper process calls each agent's `stop`.
 The resources count as stopped only when the helper exits with status 0. Until then, the node does not feed its
@@ -85,7 +85,7 @@ class AgentStopper:
 def stop_leftovers(file_paths: FilePaths) -> None:
     """Stop the orphaned OCF resources from a crash or power loss, and log a failure. Blocks for up to a minute.
 
-    A node does this after it has joined (decision 0208). An evicted machine never joins again.
+    A node does this after it has joined. An evicted machine never joins again.
     """
     if not resources_with_start_marker(file_paths.start_markers):
         return

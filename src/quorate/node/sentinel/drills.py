@@ -1,4 +1,4 @@
-"""Inject a failure for a failover drill: kill processes, or isolate this node for some seconds (decision 0189).
+"""Inject a failure for a failover drill: kill processes, or isolate this node for some seconds.
 
 The isolation uses nftables entries with a timeout, so it ends even if no Quorate process is left.
 """

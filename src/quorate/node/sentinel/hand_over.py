@@ -1,6 +1,6 @@
 """Save and load the state that the sentinel (the node's supervisor process) keeps across a re-exec.
 
-The file contains only plain values and protocol messages, so that the next release can read it (decision 0194).
+The file contains only plain values and protocol messages, so that the next release can read it.
 `next_program` performs the re-exec.
 """
 

@@ -71,7 +71,7 @@ class ReceivedFrame(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class HeartbeatLoopState:
-    """The heartbeat and lease state that the node's supervisor process keeps across a re-exec (decision 0194).
+    """The heartbeat and lease state that the node's supervisor process keeps across a re-exec.
 
     After the re-exec, the process replays the datagrams in `heard` to learn which peers are alive.
     """

@@ -1,4 +1,4 @@
-"""Re-execute the sentinel (the node's supervisor process) with the code of another release (decision 0194).
+"""Re-execute the sentinel (the node's supervisor process) with the code of another release.
 
 The PID stays the same, so the node's processes remain its children. While the new code starts, a fork of the old
 sentinel, the *stand-in*, sends heartbeats and enforces the lease. The stand-in then passes its state and sockets to the

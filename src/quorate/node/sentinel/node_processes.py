@@ -1,7 +1,7 @@
 """Run a node's processes: the daemon, the resource hosts (which run resources), and others such as etcd.
 
 The web console starts only on the first browser request, to save CPU time. After an upgrade, the old daemon and
-resource hosts keep working until their successors have taken over (decision 0194).
+resource hosts keep working until their successors have taken over.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Drop the privileges that a node's child process does not need, between fork and exec (decision 0152).
+"""Drop the privileges that a node's child process does not need, between fork and exec.
 
 If the kernel refuses, as in some containers, the web console fails to start. Other children log a warning and run.
 

@@ -52,7 +52,7 @@ A resource type's code can make its host ignore signals."""
 DEFAULT_TIMER_SLACK_US: Final = 50
 """The timer slack of an ordinary process. Children of a real-time process would otherwise have none."""
 ETCD_TIMER_SLACK_US: Final = 1000
-"""The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds (decision 0205)."""
+"""The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds."""
 
 
 def die_with_parent(parent: int) -> None:

@@ -3,7 +3,7 @@
 Its event loop executes what `node.sentinel.loop` decides. When the lease expires, the sentinel freezes or kills the
 resources' programs and removes their IP addresses, even if the node's other processes hang.
 
-The sentinel is deliberately small, and its only library is msgspec (decision 0410). Its memory is locked, and it has
+The sentinel is deliberately small, and its only library is msgspec. Its memory is locked, and it has
 real-time priority if the machine allows that.
 """
 

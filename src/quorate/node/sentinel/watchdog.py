@@ -1,7 +1,7 @@
 """Arm the watchdog when the node joins the cluster, feed it while the node is safe, and disarm it on shutdown.
 
 The node is safe if its lease is valid, or if all its resources are frozen or terminated. The watchdog resets the
-machine if the node is unsafe, or if its supervisor process, the sentinel, hangs (design §4, rule 7; decision 0066).
+machine if the node is unsafe, or if its supervisor process, the sentinel, hangs (design §4, rule 7).
 
 Arming only after the join prevents a reboot loop, because the cluster does not admit a node that keeps being reset.
 

@@ -1,4 +1,4 @@
-"""Dry-run this release before an upgrade, without affecting the running node (decision 0194).
+"""Dry-run this release before an upgrade, without affecting the running node.
 
 The running release starts this program, which imports the new code, reads the node's files, and prints the new version.
 If the program fails, the upgrade is cancelled.

@@ -7,7 +7,7 @@ permanently removed. A lost node that returns archives its data and rejoins.
 etcd's `--force-new-cluster` is not used, because it drops log entries that are not known to be committed. In tests, it
 lost the last acknowledged write in 8 of 8 runs.
 
-If this node is no longer a voter, a new etcd member is built from a copy of its old data file instead (decision 0279).
+If this node is no longer a voter, a new etcd member is built from a copy of its old data file instead.
 """
 
 from __future__ import annotations

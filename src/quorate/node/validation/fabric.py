@@ -1,4 +1,4 @@
-"""Find the ranges that this machine already uses, and give it fabric addresses for a test (decision 0450)."""
+"""Find the ranges that this machine already uses, and give it fabric addresses for a test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Keep a witness host's etcd member from voting with a rolled-back disk (decision 0130).
+"""Keep a witness host's etcd member from voting with a rolled-back disk.
 
 While the member runs, the witness host reports the member's Raft log position to every node through the API. Before the
 member starts, the witness host asks the nodes for the newest position that they have recorded.

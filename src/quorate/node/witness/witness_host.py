@@ -431,7 +431,7 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessHostState) -> Witness
     """Request a renewed certificate and the current CAs from the nodes. Return None if none responds.
 
     The witness host and the nodes authenticate each other by pinned public keys, not by a CA. So this works even if the
-    host was off while the CA was replaced (decision 0151).
+    host was off while the CA was replaced.
     """
     request = pki.create_csr((directory.pki / key_names.NODE_KEY_FILE).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)

@@ -4,7 +4,7 @@ A virtual IP must not outlive the node's lease. So before adding one, this modul
 address with the sentinel, the node's supervisor process. An nftables filter also blocks the address on lease expiry.
 
 An address can disappear, because a link goes down briefly or because systemd-networkd or NetworkManager removes it.
-This module then re-adds the address with the same precautions, and the resource does not fail (decision 0217).
+This module then re-adds the address with the same precautions, and the resource does not fail.
 """
 
 from __future__ import annotations

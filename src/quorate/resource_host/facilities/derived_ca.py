@@ -1,6 +1,6 @@
 """Derive a resource's certificate authority (CA) from the secret key that signs the cluster's heartbeats.
 
-All nodes have that key, and only root can read it (decision 0225). During a key rotation there is one CA per key. The
+All nodes have that key, and only root can read it. During a key rotation there is one CA per key. The
 node then trusts all CAs, and gets its own certificate from the CA of the first key.
 """
 

@@ -1,4 +1,4 @@
-"""Detect a block device that hangs without reporting an error (decision 0284).
+"""Detect a block device that hangs without reporting an error.
 
 The monitor runs two periodic checks. A test read detects a device that blocks all I/O, including a multipath device
 that is queuing requests. The kernel's I/O counters reveal a device on which only writes hang.

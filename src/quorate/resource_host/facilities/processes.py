@@ -429,7 +429,7 @@ class ProgramLimiter:
             ) from problem
 
 
-# Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here (decision 0206).
+# Find the parent cgroup for sandboxes that share the host's PID namespace, if they are safe here.
 async def _sandbox_parent_cgroup() -> Path | None:
     """Return the cgroup under which to create cgroups for resources' programs, or None if there is no safe one.
 

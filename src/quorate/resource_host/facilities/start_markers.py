@@ -1,4 +1,4 @@
-"""Record which OCF resources were started on this node and have not been stopped (decision 0208).
+"""Record which OCF resources were started on this node and have not been stopped.
 
 An OCF agent's changes, such as a symlink in /etc/cron.d, can survive a crash or reboot. So the resource host writes a
 *start marker* file before it starts an OCF resource, and deletes the file after the stop. A leftover marker means that

@@ -1,4 +1,4 @@
-"""Stop a systemd unit by running its `ExecStop` commands, for units that must not just be killed (decision 0207).
+"""Stop a systemd unit by running its `ExecStop` commands, for units that must not just be killed.
 
 Normally the resource host calls `stop_and_verify_unit`. After a failure such as a lease expiry, the node's supervisor
 process (the sentinel) runs this module as a script instead. The script retries until the unit has stopped.

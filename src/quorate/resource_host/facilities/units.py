@@ -1,4 +1,4 @@
-"""Run the systemd units of resources. A resource type uses this module as `context.units` (decision 0162).
+"""Run the systemd units of resources. A resource type uses this module as `context.units`.
 
 Before starting a unit, the resource host checks the node's lease and registers the unit with the sentinel. The sentinel
 is the node's supervisor process, which stops the unit if the lease expires. The resource host then writes a permission

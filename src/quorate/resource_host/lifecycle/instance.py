@@ -613,7 +613,7 @@ def _intervals(spec: Open, kind: type[ResourceType]) -> phases.ResourceTimings:
     return phases.ResourceTimings(looks_alive_s, spec.is_alive_poll_interval_ms / 1000, pending_s)
 
 
-# Notify a resource type that its resource's name, group or dependencies have changed (decision 0112).
+# Notify a resource type that its resource's name, group or dependencies have changed.
 def _spec_change_notifications(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
     """Yield the notifications that a resource type gets when its resource's name, group or dependencies change."""
     if before.name != now.name:
@@ -627,7 +627,7 @@ def _spec_change_notifications(type_object: ResourceType, before: Open, now: Ope
         yield "dependency added", partial(type_object.dependency_added, other, now.depends_on[other])
 
 
-# Keep a resource type from using a path that an unprivileged user of this node can modify (decision 0222).
+# Keep a resource type from using a path that an unprivileged user of this node can modify.
 class _PathSafetyChecker:
     """Checks that no unprivileged user can modify the paths in a resource's properties."""
 
@@ -641,7 +641,7 @@ class _PathSafetyChecker:
             raise CannotComeOnlineHere(refusal)
 
 
-# Retry the start of a resource while something that it needs is temporarily missing (decision 0217).
+# Retry the start of a resource while something that it needs is temporarily missing.
 async def start_with_retry(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
     """Call `start`, and retry while it raises the transient error MissingForNow, for up to `SHORT_FAULT_MS`."""
     clock = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""The resource type Cloud Address: tells the cloud to route an IP address to the group's owner (decision 0256).
+"""The resource type Cloud Address: tells the cloud to route an IP address to the group's owner.
 
 A separate IP Address resource configures the address on the node, and only while the node has a lease. So wrong or late
 routing can cause an outage, but never responses from two nodes. Cloud errors are reported, but leave the resource

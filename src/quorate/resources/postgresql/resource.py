@@ -608,7 +608,7 @@ class Postgresql(ReplicatedType):
         if self._is_primary and self._server.running:
             with contextlib.suppress(QueryFailed):  # shortens the shutdown while clients can still work
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
-        # Clients wait during a switchover, and the next primary completes the archive of pgBackRest (decision 0251).
+        # Clients wait during a switchover, and the next primary completes the archive of pgBackRest.
         has_successor = self._is_primary and bool(self.context.moves_to and self._server.settings.backup_options)
         self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()

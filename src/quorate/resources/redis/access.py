@@ -1,4 +1,4 @@
-"""The ACL users of a Redis server, and the TLS files with which replicas authenticate (decision 0226).
+"""The ACL users of a Redis server, and the TLS files with which replicas authenticate.
 
 There are three users. Clients log in as `default`, with the resource's password. Replicas log in as `quorate_replica`,
 only over TLS. Quorate itself logs in as `quorate`, only over the Unix socket, with a password that is regenerated at

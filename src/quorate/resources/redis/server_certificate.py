@@ -1,4 +1,4 @@
-"""Checks the certificate that Redis shows to clients that use TLS (decision 0464)."""
+"""Checks the certificate that Redis shows to clients that use TLS."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""The resource type Replicated Disk: a block device that DRBD mirrors to a second node (decision 0267)."""
+"""The resource type Replicated Disk: a block device that DRBD mirrors to a second node."""

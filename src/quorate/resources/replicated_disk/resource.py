@@ -1,4 +1,4 @@
-"""The resource type Replicated Disk (DRBD). It follows these safety rules (decision 0267).
+"""The resource type Replicated Disk (DRBD). It follows these safety rules.
 
 1. A primary that loses its standby suspends I/O until the cluster has recorded the standby as out of sync.
 2. Each DRBD shared secret is used once, so a disconnected standby can rejoin only through a resync (`rebuild`).

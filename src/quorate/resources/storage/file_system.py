@@ -4,9 +4,9 @@ Two writers would corrupt the disk. So when a node's lease expires, the node's s
 the disk. A network file system (NFS, SMB, SFTP) is force-unmounted instead.
 
 Other nodes cannot verify that an unreachable owner has stopped writing. So the group fails over only after that owner
-is confirmed to be powered off (decision 0063).
+is confirmed to be powered off.
 
-A disk with SCSI-3 reservations also rejects writes from other machines (decision 0172).
+A disk with SCSI-3 reservations also rejects writes from other machines.
 """
 
 from __future__ import annotations

@@ -1,8 +1,7 @@
 """The resource type LVM Volume Group: logical volumes on shared disks, active on one node at a time.
 
 `online` writes this node's LVM *system ID* into the volume group, so LVM on other machines ignores the volume group,
-even at boot. That is not fencing: a failover still waits until the previous owner is confirmed to be off (decisions
-0063 and 0172).
+even at boot. That is not fencing: a failover still waits until the previous owner is confirmed to be off.
 
 The first start checks that the volume group is not in use, for example by a machine outside the cluster or as this
 node's root file system. An LVM tag then marks the volume group as belonging to the resource.

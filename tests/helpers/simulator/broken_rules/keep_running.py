@@ -1,4 +1,4 @@
-"""Break the rules K1 to K7 of decision 0470 on purpose."""
+"""Break the rules K1 to K7 of docs/internals/leases.md on purpose."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Simulate two nodes whose only tie-breaker is their fence devices (decision 0471)."""
+"""Simulate two nodes whose only tie-breaker is their fence devices."""

@@ -1,4 +1,4 @@
-"""Break the rules P1 to P9 of decision 0471 on purpose."""
+"""Break the rules P1 to P9 of docs/internals/quorum.md on purpose."""
 
 from __future__ import annotations
 

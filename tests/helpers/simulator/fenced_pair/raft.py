@@ -68,7 +68,7 @@ class Raft:
         self.members = {node: Member(node, [FIRST]) for node in (1, 2)}
         self.is_cut = False
         self.resyncs = False
-        """True if a wiped member keeps its id and replays the log, which is not safe (decision 0471)."""
+        """True if a wiped member keeps its id and replays the log, which is not safe."""
         self.promotion_delay_s = 0.0
         """How long a new member stays a learner."""
         self.acknowledged = FIRST
@@ -171,7 +171,7 @@ class Raft:
         return state is not None and len(state.voters) == 1 and (not own or own not in {*state.voters, state.learner})
 
     def resync(self, node: int) -> None:
-        """Start a wiped member again with its old id, if the only other voter does not lead (decision 0281)."""
+        """Start a wiped member again with its old id, if the only other voter does not lead."""
         one, other = self.members[node], self.members[3 - node]
         if other.runs and not (one.id or self.is_cut or other.leads) and other.state.voters == {one.wiped_id, other.id}:
             one.id = one.wiped_id

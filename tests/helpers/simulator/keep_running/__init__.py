@@ -1,1 +1,1 @@
-"""Simulate clusters whose nodes keep running without a majority (design §4 rule 18, decision 0470)."""
+"""Simulate clusters whose nodes keep running without a majority (design §4 rule 18)."""

@@ -6,7 +6,7 @@ from enum import Enum
 
 
 class Broken(Enum):
-    """Names one such rule. Decision 0267 gives the reason for each."""
+    """Names one such rule. docs/internals/replication.md gives the reason for each."""
 
     NO_FREEZE = "the handler lets every primary go on that has lost its peer"
     NO_FREEZE_WITHOUT_DISK = "a primary that has lost its disk and its peer does not freeze, as by the default of DRBD"

@@ -432,7 +432,7 @@ def _same_but_intent(written: Versioned[GroupStatus] | None, status: GroupStatus
 
 
 def _may_prepare(spec: ResourceSpec, status: ResourceStatus | None) -> bool:
-    """Return False for an address that the owner does not have (decision 0016).
+    """Return False for an address that the owner does not have.
 
     A response to its early probe would be taken for the owner's, and the address of another machine would be announced.
     """

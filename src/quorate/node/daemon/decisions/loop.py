@@ -65,7 +65,7 @@ from quorate.node.daemon.decisions.outputs import Output, ReplicaCommand, StoreR
 MAX_STEP_INTERVAL_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
 TIMEOUT_FACTOR_BY_ATTEMPT: Final = (1, 1, 2, 4)
-"""The timeout multipliers for a transaction and its retries (decision 0269).
+"""The timeout multipliers for a transaction and its retries.
 
 An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
 

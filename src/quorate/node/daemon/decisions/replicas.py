@@ -1,4 +1,4 @@
-"""Control this node's replicas of replicated resources, and report their status (decision 0202).
+"""Control this node's replicas of replicated resources, and report their status.
 
 This module applies the rules in `core.replication` to every group that this node may own.
 """

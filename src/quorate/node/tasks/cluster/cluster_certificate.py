@@ -1,4 +1,4 @@
-"""Keep the TLS certificate of the cluster's virtual IP up to date, and install it on this node (decision 0174).
+"""Keep the TLS certificate of the cluster's virtual IP up to date, and install it on this node.
 
 The coordinator (the elected leader node) issues the certificate. Every node writes it and its key to local files.
 """

@@ -1,4 +1,4 @@
-"""Run failover drills, which test the cluster with a deliberate failure (decision 0189).
+"""Run failover drills, which test the cluster with a deliberate failure.
 
 The coordinator (the elected leader node) checks that a drill is safe, starts it, and records the result. The drill's
 state is in etcd, so a new coordinator can resume the drill. The target node writes a marker to etcd before it injects

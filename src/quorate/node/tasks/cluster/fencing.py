@@ -1,4 +1,4 @@
-"""Power off unresponsive nodes with fence agents, and record that they are off (decision 0061).
+"""Power off unresponsive nodes with fence agents, and record that they are off.
 
 `core.fencing` decides which nodes to fence. The cluster declares an unresponsive node down as soon as fencing succeeds
 or the node's lease has certainly expired (`core.authority.failure_detection`).

@@ -1,4 +1,4 @@
-"""Prove that fence devices really power off their node (decision 0470).
+"""Prove that fence devices really power off their node.
 
 The node must be silent when the agents return, and come back with another boot id.
 """

@@ -1,4 +1,4 @@
-"""End a rolling update on the coordinator, after its client has rebooted its own machine (decision 0460)."""
+"""End a rolling update on the coordinator, after its client has rebooted its own machine."""
 
 from __future__ import annotations
 

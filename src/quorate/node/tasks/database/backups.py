@@ -1,4 +1,4 @@
-"""Take scheduled backups while this node is the coordinator, the cluster's elected leader (decision 0074).
+"""Take scheduled backups while this node is the coordinator, the cluster's elected leader.
 
 `core.housekeeping.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 

@@ -1,4 +1,4 @@
-"""Delete old audit records and used or expired tokens from etcd (decision 0073).
+"""Delete old audit records and used or expired tokens from etcd.
 
 `core.housekeeping.history_retention` decides what to delete, and only the coordinator (the elected leader node)
 deletes. Each transaction also records how far the audit history has been pruned.

@@ -1,4 +1,4 @@
-"""Keep a snapshot of etcd's data on this node's disk, which can be read while the node is down (decision 0075).
+"""Keep a snapshot of etcd's data on this node's disk, which can be read while the node is down.
 
 The snapshot is an ordinary backup archive, replaced atomically a few seconds after each change. If the disk is full or
 hangs, only the snapshot fails, and `StoreSnapshotTask.problem` has the reason.

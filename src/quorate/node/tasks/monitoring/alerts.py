@@ -1,4 +1,4 @@
-"""Record and send alerts while this node is the coordinator, the cluster's elected leader (decision 0195).
+"""Record and send alerts while this node is the coordinator, the cluster's elected leader.
 
 `core.alerts.cluster_alerts` decides what is an alert and who gets it. An alert is first recorded in etcd, then sent,
 and then marked as delivered. If this node fails in between, the next coordinator sends the alert again.

@@ -1,4 +1,4 @@
-"""Record the downtime of groups in etcd (decision 0188).
+"""Record the downtime of groups in etcd.
 
 Every node tracks outages, but only the coordinator (the cluster's elected leader) writes them to etcd. The coordinator
 caches the records, and rereads them only after a failed write. A node stays coordinator when its daemon restarts, so

@@ -1,4 +1,4 @@
-"""Run the configured node health checks periodically on this node, and report the results (decision 0252)."""
+"""Run the configured node health checks periodically on this node, and report the results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Send an alert directly from this node if the cluster cannot record alerts (decision 0275).
+"""Send an alert directly from this node if the cluster cannot record alerts.
 
 `core.alerts.local_alerts` decides when to send. The outage may be due to a failed disk, so sending uses only data in
 memory. All file I/O happens outside the sending path, with a short timeout.

@@ -1,4 +1,4 @@
-"""Open this node's metrics port, and publish its self-signed certificate (decision 0461)."""
+"""Open this node's metrics port, and publish its self-signed certificate."""
 
 from __future__ import annotations
 

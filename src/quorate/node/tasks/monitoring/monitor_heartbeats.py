@@ -1,6 +1,6 @@
 """Send heartbeats to external monitors (dead man's switches) while this node is the cluster's coordinator.
 
-Each heartbeat requires a successful test write to etcd, because a full etcd still serves reads (decision 0275).
+Each heartbeat requires a successful test write to etcd, because a full etcd still serves reads.
 """
 
 from __future__ import annotations

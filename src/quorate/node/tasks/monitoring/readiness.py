@@ -1,4 +1,4 @@
-"""Check whether this node could start the groups that it may own, and store the results (decision 0431).
+"""Check whether this node could start the groups that it may own, and store the results.
 
 The checks run in a subprocess with a low priority. It is killed as soon as a group that it checks is sent to this
 node, or leaves it.

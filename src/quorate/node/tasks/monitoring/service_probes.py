@@ -1,4 +1,4 @@
-"""Probe the virtual IPs of groups that run on other nodes, and report changes of the results (decision 0441)."""
+"""Probe the virtual IPs of groups that run on other nodes, and report changes of the results."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Store checkpoints (copies of a resource's files that follow it on failover) in etcd (decision 0076).
+"""Store checkpoints (copies of a resource's files that follow it on failover) in etcd.
 
 Each checkpoint is double-buffered. New content is written in chunks to the inactive slot, and the last transaction
 makes that slot the active one. So a reader always gets one complete version.

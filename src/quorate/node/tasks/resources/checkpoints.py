@@ -1,4 +1,4 @@
-"""Save and restore checkpoints: copies of a resource's files in etcd, for use after a failover (decision 0076).
+"""Save and restore checkpoints: copies of a resource's files in etcd, for use after a failover.
 
 `CheckpointTask` runs on the node that owns the resource:
 

@@ -1,4 +1,4 @@
-"""Record which resource uses which disk, so that no disk is mounted by two resources (decision 0219).
+"""Record which resource uses which disk, so that no disk is mounted by two resources.
 
 A resource claims the UUIDs of its disks before each start. The claim ends when the resource claims other disks or is
 deleted. Stopping the resource does not end the claim, because an unreachable node may still be writing to the disk. All

@@ -1,4 +1,4 @@
-"""Probe OCF agents for resources that are active on this node but should not be (decision 0208).
+"""Probe OCF agents for resources that are active on this node but should not be.
 
 Each resource is probed once after this node joins, or after the resource is created. An active resource is stopped if
 the cluster had started it here. Otherwise it is only reported, and probed again until it is inactive.

@@ -1,6 +1,6 @@
 """Write the code of registered resource types to disk, and report which types this node can use.
 
-The cluster then knows before a failover which groups cannot run here (decisions 0165, 0231).
+The cluster then knows before a failover which groups cannot run here.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Ensure that only the cluster can start the systemd units that its resources use (decision 0162).
+"""Ensure that only the cluster can start the systemd units that its resources use.
 
 Every node installs a drop-in for each such unit, and removes the drop-in once no resource uses the unit. This module
 also stops a manually started unit if the unit's resource group should be online on another node.

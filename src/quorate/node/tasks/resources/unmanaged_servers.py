@@ -1,7 +1,7 @@
 """Stop or report database servers and VMs that belong to a resource but were started outside the cluster.
 
 This task must also work without a lease or quorum, so it runs in the daemon, which survives a lease expiry. The task
-caches the list of servers to look for, so that a search never waits for the disk or for etcd (decision 0298).
+caches the list of servers to look for, so that a search never waits for the disk or for etcd.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Decides which resource may write to a backup repository, and which timeline is restored (decision 0294)."""
+"""Decides which resource may write to a backup repository, and which timeline is restored."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Chooses the backup from which a PostgreSQL restore starts, and the timeline to follow (decision 0294)."""
+"""Chooses the backup from which a PostgreSQL restore starts, and the timeline to follow."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Mutual TLS authentication between PostgreSQL replicas (decision 0225).
+"""Mutual TLS authentication between PostgreSQL replicas.
 
 By default, primary and standby each present a certificate from the resource's own CA. If the administrator configures
 another server certificate or CA file for clients, replicas also authenticate with a cluster-generated password. They

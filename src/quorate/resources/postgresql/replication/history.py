@@ -1,4 +1,4 @@
-"""Fills gaps in the sequence of timeline history files in the user's WAL archive (decision 0212).
+"""Fills gaps in the sequence of timeline history files in the user's WAL archive.
 
 PostgreSQL finds the newest timeline by counting up, and silently stops at the first missing history file. Quorate uses
 a new timeline ID for each promotion attempt, so a failed promotion leaves a gap. A primary that is lost before it has

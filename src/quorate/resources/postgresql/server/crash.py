@@ -1,4 +1,4 @@
-"""Finds the cause of a PostgreSQL crash in the server log, such as an OOM-killed backend (decision 0285)."""
+"""Finds the cause of a PostgreSQL crash in the server log, such as an OOM-killed backend."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Runs one PostgreSQL server and its utilities in a sandbox (a set of processes that are killed together).
 
 After a crash, an unrelated process may have the PID in `postmaster.pid`, and PostgreSQL then refuses to start. So that
-file is removed before a start, but only if no server is using the data directory (decision 0298).
+file is removed before a start, but only if no server is using the data directory.
 """
 
 from __future__ import annotations
@@ -412,7 +412,7 @@ class Server:
         """Kill the server and its helper programs.
 
         A process that is stuck in disk I/O cannot exit, but never runs again. This node cannot restart the server until
-        that process is gone. The group can still fail over, because each node has its own disk (decision 0248).
+        that process is gone. The group can still fail over, because each node has its own disk.
         """
         self._runs = False
         self.disconnect(*self._sessions)
