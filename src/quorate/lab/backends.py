@@ -24,6 +24,7 @@ from quorate.lab import commands
 from quorate.lab.plan import Machine
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
 from quorate.runtime.command_lines import python_module_argv
+from quorate.runtime.virtualization import VIRTUAL_ENV_VAR
 
 MODULE_BY_PROCESS_ROLE: Final = {
     "sentinel": "quorate.node.sentinel.sentinel",
@@ -191,9 +192,12 @@ def start(backend: Backend, machine: Machine, argv: Sequence[str], log: Path) ->
 
 
 def base_environment() -> dict[str, str]:
-    """Return the caller's environment, with this installation's programs first in PATH."""
+    """Return the caller's environment, with this installation's programs first in PATH.
+
+    Nodes with this environment count as hardware, unless the caller has chosen otherwise.
+    """
     path = f"{Path(sys.executable).parent}:{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
-    return {**os.environ, "PATH": path}
+    return {VIRTUAL_ENV_VAR: "0", **os.environ, "PATH": path}
 
 
 def process_role(arguments: Sequence[str]) -> str | None:

@@ -30,6 +30,7 @@ from quorate.lab.plan import (
 from quorate.lab.switch import Switch
 from quorate.runtime.command_lines import python_module_argv
 from quorate.runtime.shell_scripts import read_script, shell_command
+from quorate.runtime.virtualization import VIRTUAL_ENV_VAR
 
 _JOIN: Final = read_script(__file__, "join-cgroup")
 _ALL_NAMESPACES: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
@@ -67,7 +68,8 @@ class NamespaceBackend(SharedKernelBackend):
             "quorate.lab.init_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
         )
         if systemd:
-            argv += ("--systemd", *([f"systemd.mask={systemd_machine.QUORATE_UNIT}"] if bare else []))
+            virtual = f"systemd.setenv={VIRTUAL_ENV_VAR}={base_environment()[VIRTUAL_ENV_VAR]}"
+            argv += ("--systemd", virtual, *([f"systemd.mask={systemd_machine.QUORATE_UNIT}"] if bare else []))
         system = {name: value for name, value in os.environ.items() if name == systemd_machine.ROOTFS_ENV_VAR}
         starting = subprocess.Popen(
             wrap_in_cgroup(self._cgroup_of(machine), argv),

@@ -33,7 +33,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.setup import install as installer
 from quorate.node.setup.create import SetupOptions as NewCluster
-from quorate.node.setup.create import create_cluster, is_virtual_machine
+from quorate.node.setup.create import create_cluster
 from quorate.node.setup.join import EnrollFunction, JoinOptions, join_cluster
 from quorate.node.setup.join_witness import join_as_witness
 from quorate.node.setup.progress import SetupProgress
@@ -453,19 +453,3 @@ async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
         join_as_witness(FilePaths(running.root / "third"), await running.token(), "third", "127.0.0.1", None, answers)
     assert [problem.code for problem in caught.value.problems] == ["witness_response_invalid"]
     assert not list(running.root.rglob("witness.json"))
-
-
-@pytest.mark.parametrize(
-    ("flags", "product", "is_virtual"),
-    [
-        ("fpu hypervisor sse", "", True),
-        ("fp asimd", "QEMU Virtual Machine", True),
-        ("fpu vmx sse", "PowerEdge R650", False),
-        ("fp asimd", "", False),
-    ],
-)
-def test_cpu_or_firmware_shows_a_virtual_machine(tmp_path: Path, flags: str, product: str, is_virtual: bool) -> None:
-    (tmp_path / "cpuinfo").write_text(f"flags\t: {flags}\n")
-    if product:
-        (tmp_path / "product_name").write_text(f"{product}\n")
-    assert is_virtual_machine(tmp_path / "cpuinfo", tmp_path) == is_virtual

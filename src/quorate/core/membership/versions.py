@@ -43,6 +43,11 @@ def reported_software(view: ClusterView, node: int) -> SoftwareInfo:
     return known.record if known is not None else SoftwareInfo()
 
 
+def is_virtual(view: ClusterView, node: int) -> bool:
+    """Return True if the node, up or down, last reported that it is a virtual machine, which may be only paused."""
+    return reported_software(view, node).is_virtual
+
+
 def active_software(view: ClusterView, without: int = 0) -> tuple[SoftwareInfo, ...]:
     """Return the software of all nodes that are up, except the node `without`."""
     release = max(functional_level(view), SoftwareInfo().release)  # an older node would not have been admitted

@@ -22,6 +22,7 @@ from quorate.node.log import log
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
+from quorate.runtime.virtualization import is_virtual_machine
 from quorate.telemetry import Measurements
 
 PREVENT_QUORUM_ENV_VAR = "QUORATE_PREVENT_QUORUM"
@@ -60,7 +61,10 @@ def load_context(file_paths: FilePaths) -> NodeContext:
         data=known.data,
     )
     membership.software = replace(
-        membership.software, can_restart=os.environ.get(CAN_RESTART_ENV_VAR) == "1", etcd=versions
+        membership.software,
+        can_restart=os.environ.get(CAN_RESTART_ENV_VAR) == "1",
+        is_virtual=is_virtual_machine(),
+        etcd=versions,
     )
     measurements = Measurements()
     return NodeContext(

@@ -7,12 +7,10 @@ writes the records to the store when it first forms the cluster.
 
 from __future__ import annotations
 
-import contextlib
 import datetime as dt
 import ipaddress
 import uuid
 from collections.abc import Iterable, Mapping
-from pathlib import Path
 from typing import Final, cast
 
 from quorate.adapters import pki
@@ -293,13 +291,3 @@ def cluster_ip_group_records(
     if options.dns:
         combined.add(add_dns_name(combined.view, options.dns, change_context))
     return {write.key: write.value for write in combined.build(change.result).writes if isinstance(write, Put)}
-
-
-def is_virtual_machine(cpuinfo: Path = Path("/proc/cpuinfo"), firmware: Path = Path("/sys/class/dmi/id")) -> bool:
-    """Return True if this machine's CPU flags or firmware indicate a hypervisor."""
-    with contextlib.suppress(OSError):
-        if "hypervisor" in cpuinfo.read_text().split():
-            return True
-        product = (firmware / "product_name").read_text().casefold()  # only x86 CPUs have the flag
-        return any(word in product for word in ("virtual", "kvm", "qemu", "vmware", "compute engine"))
-    return False

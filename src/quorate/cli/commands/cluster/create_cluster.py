@@ -327,7 +327,8 @@ def _checked_proposal(
 
 
 def _print_timings(profile: str) -> None:
-    from quorate.node.setup.create import RECOMMENDED_VM_LEASE_S, is_virtual_machine
+    from quorate.node.setup.create import RECOMMENDED_VM_LEASE_S
+    from quorate.runtime.virtualization import is_virtual_machine
 
     timings = PROFILES[profile]
     echo(
