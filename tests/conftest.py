@@ -62,6 +62,7 @@ _HOME = TemporaryDirectory(prefix="quorate-home-")
 """A home directory for tests: `cluster create` writes a context there, and must not replace the developer's."""
 os.environ["HOME"] = _HOME.name
 # If this is set, every new client reads all CAs in this file. No test needs them.
+os.environ["QUORATE_VIRTUAL"] = "0"  # no result may depend on whether this machine is virtual
 os.environ.pop("SSL_CERT_FILE", None)
 
 

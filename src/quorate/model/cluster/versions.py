@@ -34,6 +34,8 @@ class SoftwareInfo(Value, frozen=True, kw_only=True):
     `RESTART_EXIT_STATUS`."""
     cannot_suspend: str = ""
     """Why the node kills all its groups when its lease expires. Empty if it can suspend them."""
+    is_virtual: bool = False
+    """True if the node is a virtual machine. Releases before 2.1 do not report it."""
     upgrade: str = ""
     """The id of the last request to upgrade this node that has a result."""
     upgrade_problem: str = ""
