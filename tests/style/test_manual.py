@@ -31,7 +31,7 @@ def search_index(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 @pytest.mark.slow
 def test_search_has_all_pages_for_users_and_none_for_contributors(search_index: dict[str, str]) -> None:
-    for_users = pages_in(NAV.partition("  - For contributors:\n")[0])
+    for_users = pages_in(NAV.partition("  - Internals:\n")[0])
     indexed = {location.partition("#")[0] for location in search_index}
     assert indexed == {"", *(page.removesuffix(".md") + "/" for page in for_users)}
     assert "fence device" in search_index["howto/fencing/"]
