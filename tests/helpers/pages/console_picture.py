@@ -1,4 +1,4 @@
-"""Take the picture of the console for the README: the overview of a real cluster that has lost a node."""
+"""Take the picture of the console for the manual: the overview of a real cluster that has lost a node."""
 
 from __future__ import annotations
 
