@@ -33,7 +33,7 @@ ANY_ORDER: Final = ("--dist", "worksteal")
 FILE_BY_FILE: Final = ("--dist", "loadfile", "--no-loadscope-reorder", "--durations=12")
 WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)")
 WITH_NODES: Final = (*FILE_BY_FILE, "-m", "(root or etcd) and not soak")
-SLOW_MACHINE_S: Final = 1.5
+SLOW_MACHINE_S: Final = 1.2
 """The CPU time for loading the daemon above which a machine counts as slow. It is usually about 1 s."""
 
 
