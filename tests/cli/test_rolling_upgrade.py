@@ -46,6 +46,20 @@ def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -
     assert "cannot do without node2 now: no other node can take web" in line.printed[-1]
 
 
+def test_upgrade_does_not_wait_for_a_proof_that_only_a_failure_would_need(line: CommandLine) -> None:
+    async def prepare() -> None:
+        await make_group(line.world, "files")
+        await make_resource(line.world, "disk", group="files")
+        await line.world.assign("files", 2)
+        await run(line.world, lambda view, context: start_group(view, "files", context))
+        await line.world.report_desired_states("files")
+
+    line.do(prepare())
+    line.run("group", "set", "files", "required_proof=watchdog")
+    assert "watchdog_missing" in line.run("status", "--json")
+    line.run("cluster", "upgrade", "--no-restart", "--timeout", "0", "--command", "true", "--node", "node2")
+
+
 def test_stop_of_a_node_leaves_the_warning_about_votes_to_the_cluster(line: CommandLine) -> None:
     """Only the cluster knows if the node gives up its vote. The forecast of a failure would warn in each case."""
     line.do(line.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))

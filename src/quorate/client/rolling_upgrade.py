@@ -25,6 +25,7 @@ from quorate.runtime import file_status
 from quorate.schema import api
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
+from quorate.schema.previews import Preview
 from quorate.schema.rolling_update import UpdateProgressRequest
 
 POLL_INTERVAL_S: Final = 1.0
@@ -320,8 +321,14 @@ async def find_obstacles(connection: Connection, name: str, *, checks_majority: 
     """
     status = await connection.send(api.SHOW_CLUSTER())
     loss = await connection.send(api.PREVIEW_NODE_LOSS(name))
+    drain: Preview | None = None
+    with contextlib.suppress(Refused):  # for example, the caller is a viewer; a loss is the more cautious forecast
+        request = api.DRAIN_NODE(name, body=DrainRequest(force=True)).with_query(preview=True)
+        drain = (await connection.send(request)).preview
     if not (checks_majority or loss.keeps_majority):
         loss = replace(loss, keeps_majority=True, unserved=(), steps=())
+    if drain is not None:  # groups leave before their node stops, so they wait for no proof
+        loss = replace(loss, unserved=(*drain.unserved, *drain.waiting), steps=drain.steps)
     return upgrade_obstacles(status, loss, name)
 
 

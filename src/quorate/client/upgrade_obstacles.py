@@ -16,7 +16,7 @@ BLOCKING_PROBLEM_CODES: Final = frozenset(
 
 
 def upgrade_obstacles(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
-    """Return the reasons why the node `name` must not stop now. `loss` is the predicted effect of its loss."""
+    """Return the reasons why the node `name` must not stop now. `loss` predicts the effect of its stop."""
     return list(dict.fromkeys(_obstacles(status, loss, name)))
 
 
