@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
+from real_nodes.under_watch import until
 
 from quorate import _compat
 from quorate.adapters import file_systems
@@ -356,7 +357,7 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
             for key, _ in selector.select(30.0):
                 key.data()
         before = sectors_written(device)
-        assert program.wait(30) == 1, "the program gets an error"
+        assert program.wait(30) in {1, -signal.SIGKILL}, "the program gets an error, unless it is killed first"
         for words in (("--file-system", point), (device,)):
             subprocess.run(("sync", *words), check=False, capture_output=True)  # a file system that is shut down fails
         assert sectors_written(device) == before
@@ -379,6 +380,27 @@ def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[st
 
 
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_busy_ext4_counts_as_ended_only_when_no_unmount_can_write_any_more(
+    disk: tuple[str, str], tmp_path: Path
+) -> None:
+    device, number = disk[0], file_systems.device_number(disk[0])
+
+    def is_ended() -> bool:
+        if (handle := file_systems.fork_device_release(device, number)) >= 0:
+            os.waitid(_compat.P_PIDFD, handle, os.WEXITED)
+            os.close(handle)
+        return handle < 0
+
+    mount("--mkdir", device, tmp_path / "data")
+    file_systems.clear_shutdown_markers(number)
+    with waiting("env", "-C", str(tmp_path / "data"), *STUBBORN) as shell:
+        with waiting("unshare", "-m", *STUBBORN):
+            assert not any(is_ended() for _ in range(3)), "a copy of the mount is left"
+        until("it has ended", is_ended, 30)
+        assert (file_systems.is_released(device), shell.wait(30)) == (True, -signal.SIGKILL)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_mount_that_a_lease_has_left_is_removed_before_the_disk_is_reserved(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
 ) -> None:
@@ -386,7 +408,7 @@ def test_mount_that_a_lease_has_left_is_removed_before_the_disk_is_reserved(
     mount("--mkdir", disk[0], tmp_path / "data")
     file_systems.shut_down_file_system(find_containing_mount(tmp_path / "data"))
     service.send(opened(disk, tmp_path / "data", reservation="required"), Online("r", 1))
-    service.until(lambda report: "reserv" in repr(report))
+    service.until(lambda report: "cannot be reserved" in repr(report))
     assert file_systems.is_released(disk[0])
 
 

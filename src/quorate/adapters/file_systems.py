@@ -3,8 +3,8 @@
 A local file system counts as released when its device can be opened with O_EXCL, which also detects mounts in other
 namespaces. A network file system counts as released when no process has it in its mount table.
 
-A busy ext4 or XFS file system is shut down by ioctl, so that no more I/O reaches the device. Other file systems are
-unmounted after the processes that use them are killed.
+A busy ext4 or XFS file system is shut down by ioctl, so that no more data reach the device. That is enough for XFS.
+All others write when they are unmounted, so they are unmounted after the processes that use them are killed.
 
 These functions can block forever on unresponsive storage, so the sentinel (the node's supervisor process) calls them in
 a child process.
@@ -349,15 +349,15 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
             for mount in mounts:
                 if mount.type in SHUTDOWN_CAPABLE_FS_TYPES:
                     shut_down_file_system(mount)
-                else:  # unmounting writes, but the group starts elsewhere only after the release
-                    _kill_and_unmount([mount])
-            # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before creating the
-            # release marker, unless the mount is busy or a submount could hang.
+            is_silent = bool(mounts) and all(mount.type == "xfs" for mount in mounts)
             left = mounts_of_device(device, number)  # the shutdown has changed their options
-            if len(with_submounts(left)) == len(left):
-                unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
+            left = [mount for mount in left if _identity(mount) in map(_identity, mounts)]
+            if not is_silent:  # on Linux 6.1, unmounting ext4 writes the superblock even after a shutdown
+                _kill_and_unmount(left)
+            elif len(with_submounts(left)) == len(left):  # a submount could hang
+                unmount_all(left)
             flush_device(device, number)
-            if is_released(device) or (mounts and all(mount.type in SHUTDOWN_CAPABLE_FS_TYPES for mount in mounts)):
+            if is_silent or is_released(device):
                 SHUTDOWN_MARKER_DIRECTORY.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _release_marker_path(number).touch()
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
