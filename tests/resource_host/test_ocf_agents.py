@@ -25,8 +25,10 @@ from real_nodes.under_watch import until
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.agents import unsupported_agent_reason
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources import UnknownType, find_type
+from quorate.resources.ocf import metadata
 from quorate.resources.ocf.agent import agent_type
 from quorate.resources.ocf.metadata import AgentLoadError, parse_metadata
 from quorate.sdk.memory import MemoryContext, World
@@ -130,6 +132,57 @@ async def test_service_of_a_promotable_agent_is_online_only_as_primary() -> None
     outcome = await run_calls(kind, {"promote": False}, World(answer_call=agent), "online", "is_alive", "offline")
     assert outcome.problem is None
     assert "promote" not in agent.calls
+
+
+@pytest.mark.needs("ocf")
+async def test_daemon_that_an_agent_starts_outside_of_its_sandbox_is_stopped_and_refused() -> None:
+    calls = []
+
+    def through_systemd(action: str, _: bool) -> tuple[int, bool]:
+        calls.append(action)
+        runs = calls.count("start") > calls.count("stop")
+        return (7 if action == "monitor" and not runs else 0), False
+
+    kind = find_type("ocf:heartbeat:postfix")
+    agent = kind(MemoryContext(resolve_properties(kind.manifest, {}), World(answer_call=through_systemd)))
+    with pytest.raises(CannotComeOnlineHere, match="outside of the cluster"):
+        await agent.online()
+    await agent.terminate()
+    assert calls == ["monitor", "start", "monitor", "stop"]
+
+
+@pytest.mark.needs("ocf")
+async def test_agent_tells_its_daemon_not_to_call_systemd() -> None:
+    kind = find_type("ocf:heartbeat:postfix")
+    world = World(answer_call=lambda action, runs: (7, False) if action == "monitor" and not runs else (0, True))
+    context = MemoryContext(resolve_properties(kind.manifest, {}), world)
+    await kind(context).online()
+    assert context.processes.started[0].program.environment["INVOCATION_ID"]
+
+
+LEVEL_AGENT = """#!/bin/sh
+[ "$1" = meta-data ] &&
+    echo '<resource-agent name="a"><actions><action name="validate-all" timeout="5"/></actions></resource-agent>'
+[ "$1" = validate-all ] && [ "$OCF_CHECK_LEVEL" = 10 ] && echo "ocf-exit-reason:no program" && exit 5
+exit 0
+"""
+
+
+@pytest.mark.parametrize(
+    ("name", "waits_for", "is_ready"), [("pgsql", (), False), ("pgsql", ("disk",), True), ("IPsrcaddr", (), True)]
+)
+async def test_readiness_lets_an_agent_look_at_the_node_if_a_standby_can_pass(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, waits_for: tuple[str, ...], is_ready: bool
+) -> None:
+    (script := tmp_path / "resource.d/heartbeat" / name).parent.mkdir(parents=True)
+    script.write_text(LEVEL_AGENT)
+    script.chmod(0o755)
+    monkeypatch.setattr(metadata, "OCF_ROOT", tmp_path)
+    kind = agent_type(f"ocf:heartbeat:{name}")
+    request = ReadinessRequest(resource_id="r", name="r", type=kind.manifest.name, waits_for=waits_for)
+    checks = await kind(MemoryContext(resolve_properties(kind.manifest, {}), World())).check_readiness(request)
+    assert all(one.passed for one in checks) == is_ready
+    assert kind.validate("r", {}) is None, "a new resource is checked on a node that may never run it"
 
 
 @pytest.mark.needs("ocf")

@@ -21,7 +21,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.environment import program_environment
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import report_waiting, wait_with_progress
-from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.sandboxed_service import AS_SYSTEMD_SERVICE, SandboxedService
 from quorate.resources.shared_properties import ENVIRONMENT_PROPERTY, SECRET_ENVIRONMENT_PROPERTY, duration_property
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
@@ -172,7 +172,7 @@ class GenericScript(SandboxedService):
         settings = self.read_settings(Settings)
         program = Program(
             arguments=(settings.script, action),
-            environment=self._environment,
+            environment=AS_SYSTEMD_SERVICE | self._environment,
             user=settings.user,
         )
         doing = f"calling {settings.script} {action}"

@@ -19,6 +19,8 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
 
+AS_SYSTEMD_SERVICE: Final = {"INVOCATION_ID": "0" * 31 + "1"}
+"""Tells a command that systemd has started it already. Otherwise `postfix start` of Debian 13 calls systemctl."""
 COMMON_UTILITY_NAMES: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
 INITIAL_PROCESS_SCANS: Final = 3
 """How many health checks after a start record the service's processes. One is not enough, because a wrapper can exec

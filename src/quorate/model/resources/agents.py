@@ -6,6 +6,7 @@ from collections.abc import Collection
 from typing import Final
 
 OCF_TYPE_PREFIX: Final = "ocf:"
+STOP_TIMEOUT_PROPERTY: Final = "stop_timeout_ms"
 
 _NEEDS_CLONE: Final = "only works with an instance on each node, and Quorate would run one instance"
 _REPLICATES: Final = "only works with instances on several nodes; with one instance, nothing would be replicated"
@@ -23,11 +24,23 @@ _REFUSED: Final = {
 """Why an agent cannot be a resource, by its name. Several providers have shipped some of these agents."""
 _WORK_ALONE: Final = frozenset({"db2", "mpathpersist", "mysql", "pgsql", "redis", "sg_persist"})
 """Promotable agents that also work as a single instance."""
+_STORAGE_AGENTS: Final = frozenset(
+    {"Filesystem", "ZFS", "crypt", "LVM", "LVM-activate", "EvmsSCC", "Raid1", "mdraid", "ManageRAID"}
+    | {"ServeRAID", "ICP", "vdo-vol", "oraasm", "gcp-pd-move", "openstack-cinder-volume"}
+    | {"iscsi", "iSCSILogicalUnit", "nvmet-namespace", "AoEtarget", "LinuxSCSI"}
+    | {"VirtualDomain", "Xen", "vmware", "ManageVE", "lxc"}
+)
 
 
 def is_ocf_agent_type(type_name: str) -> bool:
     """Return True if the resource type's name starts with `ocf:`, the prefix of non-promotable OCF agents."""
     return type_name.startswith(OCF_TYPE_PREFIX)
+
+
+def may_manage_storage(type_name: str) -> bool:
+    """Return True for an agent that attaches a disk or runs a guest, and for one that is not known."""
+    provider, _, name = type_name.removeprefix(OCF_TYPE_PREFIX).partition(":")
+    return provider not in {"heartbeat", "pacemaker"} or name in _STORAGE_AGENTS
 
 
 def unsupported_agent_reason(name: str, actions: Collection[str] = ()) -> str:

@@ -26,7 +26,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import ClassVar, Final, override
 
-from quorate.model.resources.agents import OCF_TYPE_PREFIX, ocf_instance_name, unsupported_agent_reason
+from quorate.model.resources.agents import (
+    OCF_TYPE_PREFIX,
+    STOP_TIMEOUT_PROPERTY,
+    ocf_instance_name,
+    unsupported_agent_reason,
+)
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyKind, PropertyValue
 from quorate.model.resources.readiness import ReadinessRequest
@@ -37,7 +42,7 @@ from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentLoadError, AgentMetadata, AgentParameter, agent_metadata, agent_path
 from quorate.resources.program_checks import check_file
 from quorate.resources.progress import report_waiting, wait_with_progress
-from quorate.resources.sandboxed_service import SandboxedService
+from quorate.resources.sandboxed_service import AS_SYSTEMD_SERVICE, SandboxedService
 from quorate.resources.shared_properties import number_property
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -50,7 +55,11 @@ DEGRADED_EXIT_CODES: Final = frozenset({190, 191})
 PROMOTED_EXIT_CODES: Final = frozenset({8, 191})
 MONITOR_DEPTH_PROPERTY: Final = "monitor_depth"
 PROMOTE_PROPERTY: Final = "promote"
-TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
+TIMEOUT_PROPERTIES: Final = {
+    "start": "start_timeout_ms",
+    "stop": STOP_TIMEOUT_PROPERTY,
+    "monitor": "monitor_timeout_ms",
+}
 MAX_ACTION_TIMEOUT_MS: Final = 86_400_000
 NON_AGENT_PROPERTIES: Final = frozenset({MONITOR_DEPTH_PROPERTY, PROMOTE_PROPERTY, *TIMEOUT_PROPERTIES.values()})
 PACEMAKER_SHIM_DIRECTORY: Final = Path(__file__).with_name("pacemaker")
@@ -77,6 +86,12 @@ VALIDATE_IGNORED_EXIT_CODES: Final = frozenset({None, 3})
 """The exit codes of a `validate-all` that timed out or is not implemented."""
 AGENTS_WITH_BROKEN_VALIDATE: Final = frozenset({"heartbeat:nginx"})
 """The agents that reject their own defaults with exit code 2, although the service starts with them."""
+VALIDATE_NODE_LEVEL: Final = 10
+"""The OCF_CHECK_LEVEL at which `validate-all` also looks at the node, and not only at the parameters."""
+AGENTS_THAT_VALIDATE_AN_OWNER: Final = frozenset(
+    {"heartbeat:IPsrcaddr", "heartbeat:mpathpersist", "heartbeat:sg_persist"}
+)
+"""The agents that demand at this level what a standby lacks, such as the virtual IP (resource-agents 4.16)."""
 
 REPLICATION_PARAM_BY_AGENT: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
 """The parameter that makes each of these agents expect replicas on other nodes."""
@@ -100,6 +115,9 @@ PROCESS_ONLY_AGENTS: Final = frozenset(
 Their processes are killed when the node's lease expires. Other agents may also use addresses, mounts or containers,
 which outlive all processes. So their groups fail over only once the lost node is confirmed to be off.
 """
+
+DAEMON_AGENTS: Final = PROCESS_ONLY_AGENTS - {"heartbeat:Delay", "heartbeat:Dummy", "heartbeat:Stateful"}
+"""Those of them that start a daemon. If it is not in their sandbox, the end of the lease would not stop it."""
 
 IP_PARAMETER_BY_AGENT: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip", "heartbeat:IPv6addr": "ipv6addr"}
 """The name of the parameter with the IP address, for each agent that adds one. The address is checked after `stop`,
@@ -137,7 +155,9 @@ class OcfAgent(SandboxedService):
         installed = check_file("type", path, is_compared=True)
         if request.is_running:
             return (installed,)
-        rejection = await in_thread(self.validate, ocf_instance_name(request.resource_id), await self._values())
+        is_standby_enough = not request.waits_for and self._agent_name not in AGENTS_THAT_VALIDATE_AN_OWNER
+        depth = VALIDATE_NODE_LEVEL if is_standby_enough else 0
+        rejection = await in_thread(self.validate, ocf_instance_name(request.resource_id), await self._values(), depth)
         if rejection is None or rejection.only_needs_proof:
             return (installed,)
         words = f"validate-all of the agent {self.agent} passes"
@@ -165,8 +185,7 @@ class OcfAgent(SandboxedService):
         check_exit_code("stop", await self._call("stop"))
         if (await self._probe()).exit_code in RUNNING_EXIT_CODES:
             raise ResourceFailed("the agent still finds the service, although stop has succeeded")
-        name = f"{self.provider}:{self.agent}"
-        if may_use_disk and name not in DISKLESS_AGENTS:
+        if may_use_disk and self._agent_name not in DISKLESS_AGENTS:
             raise ResourceFailed("its stop proves nothing, because its files may have gone with a disk of the cluster")
 
     async def _probe(self) -> CallEnd:
@@ -205,6 +224,12 @@ class OcfAgent(SandboxedService):
         self._left_processes = self._sandbox.running
         monitor = await self._call("monitor")
         await self._daemons.check(self._sandbox)
+        if self._agent_name in DAEMON_AGENTS and monitor.exit_code in RUNNING_EXIT_CODES and not self._sandbox.running:
+            self._changes_node = True  # only the agent's `stop` reaches that daemon
+            raise CannotComeOnlineHere(
+                "the agent has started its service outside of the cluster, probably through systemd, where a lost "
+                "lease would not stop it; use the unit as the resource, with the type systemd:NAME"
+            )
         return monitor
 
     @override
@@ -253,6 +278,10 @@ class OcfAgent(SandboxedService):
         return await self._monitor(depth if isinstance(depth, int) else 0)
 
     @property
+    def _agent_name(self) -> str:
+        return f"{self.provider}:{self.agent}"
+
+    @property
     def _promotes(self) -> bool:
         return self.context.properties.get(PROMOTE_PROPERTY) is True
 
@@ -299,7 +328,7 @@ class OcfAgent(SandboxedService):
 
     async def _keeps_address(self, environment: dict[str, str]) -> bool:
         """Remove the agent's IP address if its `stop` left it behind. Return True if the removal failed."""
-        given = self.context.properties.get(IP_PARAMETER_BY_AGENT.get(f"{self.provider}:{self.agent}", ""))
+        given = self.context.properties.get(IP_PARAMETER_BY_AGENT.get(self._agent_name, ""))
         if self._refusal is not None:
             return False  # the agent has added nothing, so the address may be the node's own
         try:
@@ -368,11 +397,12 @@ class OcfAgent(SandboxedService):
             "OCF_RESOURCE_TYPE": cls.agent,
             "OCF_CHECK_LEVEL": str(depth),
             "HA_LOGFACILITY": "none",
+            **(AS_SYSTEMD_SERVICE if f"{cls.provider}:{cls.agent}" in DAEMON_AGENTS else {}),
             **{f"OCF_RESKEY_{name}": value for name, value in parameters.items() if name not in NON_AGENT_PROPERTIES},
         }
 
     @classmethod
-    def validate(cls, name: str, values: Mapping[str, PropertyValue]) -> PropertyRejection | None:
+    def validate(cls, name: str, values: Mapping[str, PropertyValue], depth: int = 0) -> PropertyRejection | None:
         """Validate properties with the agent's `validate-all`. Return the error found, or None if there is none.
 
         The error says whether it applies to all nodes (a bad parameter) or only to this one (such as a missing binary).
@@ -384,7 +414,7 @@ class OcfAgent(SandboxedService):
         if VALIDATE_ACTION not in cls.metadata.actions:
             return None
         command = (str(agent_path(cls.provider, cls.agent)), VALIDATE_ACTION)
-        environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE_ACTION, name, values)}
+        environment = {"LANG": "C.UTF-8", **cls._variables(VALIDATE_ACTION, name, values, depth=depth)}
         try:
             ended = ChildProgram(
                 command, timeout_s=VALIDATE_TIMEOUT_S, errors="in output", environment=environment
