@@ -14,7 +14,9 @@ import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.cluster.membership import MemberRecord
+from quorate.model.base import replace
+from quorate.model.cluster.membership import MemberRecord, WatchdogStatus
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
 from quorate.model.resources.node_check import PREFLIGHT_TIMEOUT_S, PreflightRequest
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.output.service_templates import SERVICE_TEMPLATES, ServiceTemplate, equivalent_command
@@ -147,6 +149,17 @@ def test_service_that_needs_a_watchdog_or_a_fence_device_gets_a_warning(line: Co
     assert "[watchdog_missing at group.files]" in line.printed[-1]
     line.run("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--no-start")
     assert "watchdog" not in line.printed[-1]
+
+
+def test_service_on_virtual_nodes_is_told_that_its_storage_needs_a_fence_device(line: CommandLine) -> None:
+    for node in (1, 2, 3):
+        software = replace(LOCAL_SOFTWARE_INFO, is_virtual=True)
+        watchdog = WatchdogStatus(incarnation=f"{node}.a", device="softdog")
+        line.do(line.world.put((keys.node_status_key(node, "software"), software)))
+        line.do(line.world.put((keys.node_status_key(node, "watchdog"), watchdog)))
+    line.run("add", "files", "--disk", "a:/b", "--mount-point", "/srv/data", "--file-system", "nfs", "--no-start")
+    assert "[disk_needs_fencing at group.files]" in line.printed[-1]
+    assert "watchdog_missing" not in line.printed[-1]
 
 
 def test_address_of_another_group_or_of_an_instance_gets_only_a_warning(line: CommandLine) -> None:

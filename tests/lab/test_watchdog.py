@@ -51,6 +51,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     run_program(lab, "db", "/bin/sleep 86394.5", "--preferred", "node3", "--set", "required_proof=watchdog")
     assert shown(lab, "group", "show", "db")["owner"] == "node3"
     until("its watchdog is known", lambda: "for node1 or node2." in without_means(lab), LIMIT_S)
+    assert "On node1 and node2, none can be armed: it does not have the machine to itself" in without_means(lab)
 
     frozen_s = lab.freeze(3, "sentinel")
     until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)

@@ -53,6 +53,11 @@ def test_masked_unit_is_called_masked() -> None:
     assert analyze_unit("named.service", DEBIAN).fault == "is masked; to use it, run: systemctl unmask named.service"
 
 
+@pytest.mark.parametrize(("span", "timeout_ms"), [("1min 30s", 90_000), ("1.5s", 1500), ("infinity", 86_400_000)])
+def test_stop_timeout_is_read_as_systemctl_prints_it(span: str, timeout_ms: int) -> None:
+    assert form(TimeoutStopUSec=span).stop_timeout_ms == timeout_ms
+
+
 def test_one_time_units_of_debian_need_their_stop_with_all_companions() -> None:
     assert analyze_unit("wg-quick@wg0.service", DEBIAN).needs_stop
     nfs = analyze_unit("nfs-server.service", DEBIAN)

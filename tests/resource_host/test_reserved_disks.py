@@ -81,7 +81,9 @@ async def test_released_disk_can_be_written_and_reserved_by_everybody(target: Ta
     one, two = Node(target), Node(target, "another resource")
     await one.reserve()
     await one.reserve()
+    assert one.reservations.holds_all()
     await one.release()
+    assert not one.reservations.holds_all()
     assert two.can_write()
     await two.reserve()
     assert not one.can_write()
@@ -101,6 +103,7 @@ async def test_partition_is_not_reserved_and_stays_healthy(partition: str) -> No
     with pytest.raises(CannotReserve, match="is a partition"):
         await reservations.reserve(partition)
     assert await reservations.fault(partition) == ""
+    assert not reservations.holds_all()
 
 
 async def test_node_without_a_lease_leaves_the_reservation_of_the_owner(target: Target) -> None:

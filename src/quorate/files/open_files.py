@@ -16,6 +16,8 @@ LOCAL_FILE_SYSTEMS: Final = frozenset(
     | {"reiserfs", "vfat", "xfs", "zfs"}
 )
 """The file systems that one machine mounts at a time. All others are shared, or in memory."""
+NETWORK_FILE_SYSTEMS: Final = frozenset({"ceph", "cifs", "fuse.glusterfs", "fuse.sshfs", "nfs", "nfs4", "smb3"})
+"""The file systems whose client keeps writes while its server is unreachable, and sends them later."""
 CONTAINER_STORAGE: Final = "/var/lib/containers"
 
 
@@ -36,6 +38,8 @@ def mount_of(path: str, mounts: Sequence[Mount]) -> Mount | None:
 def read_write_files(pids: Iterable[int], mounts: Sequence[Mount], skips: Callable[[str], bool]) -> Iterator[OpenFile]:
     """Yield the files that the processes have open for reading and writing, but not for appending.
 
+    On a network file system, every kind of writing counts.
+
     `mounts` are those of this process, and the paths are valid here. Files for which `skips` is true are not touched.
     """
     seen, known = set[str](), {one.mount_id: one for one in mounts}
@@ -45,11 +49,14 @@ def read_write_files(pids: Iterable[int], mounts: Sequence[Mount], skips: Callab
             if path in seen or skips(path):
                 continue
             with contextlib.suppress(OSError, KeyError):  # the file was closed, or its disk unmounted
-                if (mount_id := _mount_if_updated(pid, number)) is None:
+                mount_id, mode = _mount_and_mode(pid, number)
+                if mode & os.O_ACCMODE == os.O_RDONLY:
                     continue
-                seen.add(path)
                 if mount_id not in known:
                     known |= {one.mount_id: one for one in all_mounts(Path(f"/proc/{pid}/mountinfo"))}
+                if mode != os.O_RDWR and known[mount_id].type not in NETWORK_FILE_SYSTEMS:
+                    continue  # the process only writes, or appends, as to a log
+                seen.add(path)
                 found = OpenFile(path, known[mount_id])
                 found = found if mount_id in own else _seen_from_outside(found, mounts)
                 if not skips(found.path) and _has_content(found, f"/proc/{pid}/fd/{number}"):
@@ -65,12 +72,10 @@ def _descriptors(pid: int) -> Iterator[tuple[str, str]]:
                     yield number, path
 
 
-def _mount_if_updated(pid: int, number: str) -> int | None:
-    """Return the mount ID of an open file; None if the process only reads, only writes, or appends, as to a log."""
+def _mount_and_mode(pid: int, number: str) -> tuple[int, int]:
     lines = Path(f"/proc/{pid}/fdinfo/{number}").read_text().splitlines()
     fields = dict(line.partition(":")[::2] for line in lines)
-    flags = int(fields["flags"], 8)
-    return int(fields["mnt_id"]) if flags & (os.O_ACCMODE | os.O_APPEND) == os.O_RDWR else None
+    return int(fields["mnt_id"]), int(fields["flags"], 8) & (os.O_ACCMODE | os.O_APPEND)
 
 
 def _seen_from_outside(file: OpenFile, mounts: Sequence[Mount]) -> OpenFile:

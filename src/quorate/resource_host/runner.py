@@ -275,6 +275,7 @@ class ResourceHostRunner:
             force_cleanup,
             socket.close,
             lambda: processes.pids() | units.pids(),
+            reservations.holds_all,
         )
 
     def handle_resume(self) -> None:

@@ -336,6 +336,8 @@ class StateReport(_Message, frozen=True, tag="state"):
     """What the host sees of the processes, while the resource is online."""
     waiting_properties: tuple[str, ...] = ()
     """Changed properties that take effect only when the online resource is next started."""
+    is_reserved: bool = False
+    """True while the resource holds a SCSI-3 reservation of each of its disks."""
 
 
 class ReplicaReport(_Message, frozen=True, tag="replica"):

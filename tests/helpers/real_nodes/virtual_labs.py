@@ -173,6 +173,15 @@ class Machines:
                 self.lab.unfreeze(machine.number)
         self.until_complete(voters=self.voters)
 
+    def confirm_off(self, number: int) -> None:
+        """Wait until a group needs an operator, and confirm that its lost node is off."""
+        (asked,) = {*self.nodes} - {number}
+        self.until(
+            "a group waits for a proof",
+            lambda: "required_proof_missing" in self.try_quorate("status", "--json", on=asked).stdout,
+        )
+        self.quorate("node", "confirm-off", f"node{number}", "--yes", on=asked)
+
     def boot_id(self, number: int) -> str:
         """Return the id of a machine's boot, or nothing if the machine does not respond."""
         return self.attempt(number, "cat /proc/sys/kernel/random/boot_id").stdout

@@ -22,6 +22,7 @@ from quorate.core.authority.step_context import (
     UnknownOutcome,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
+from quorate.core.fencing.watchdog_promise import WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO
@@ -230,7 +231,7 @@ class SimService:
         loop.step(machine.clock())
         for output in loop.take_outputs():
             match output:
-                case SentinelDesiredState() | RenewLease() | SuspendLimits():
+                case SentinelDesiredState() | RenewLease() | SuspendLimits() | WatchdogOrder():
                     self._channel.send(output)
                 case StoreRequest(id=number, request=request, timeout_factor=patience):
                     self._store_request(number, request, patience)

@@ -163,6 +163,7 @@ def test_cifs_mount_with_a_password_moves_and_fails_over(machines: Machines, bea
     check_no_false_warning(machines.try_quorate, "office")
     assert "office" not in machines.run(holder, "cat /proc/mounts")
     machines.lab.partition(other, "others", networks=("a", "b", "san1"))
+    machines.confirm_off(other)  # a network file system has no reservation
     beacons.until_on("office", holder, 180)
     machines.restore()
     beacons.keeps_running(beacons.of("office")[-1], WIDE_TIMINGS.lease_s)

@@ -67,6 +67,7 @@ def test_survivor_has_all_changes_and_data_after_the_holder_loses_power(machines
     machines.change_without(other, "late")
     machines.lab.power_off(holder)
     machines.lab.heal()
+    machines.confirm_off(holder)  # a network file system has no reservation
     beacons.until_on("writer", other)
     beacons.check_file("writer", 3, "/srv/data/steps")
     machines.check_change("late")
@@ -81,6 +82,7 @@ def test_mount_moves_and_its_writes_end_with_a_node_that_loses_all_networks(
     beacons.until_on("moved", other)
     check_no_false_warning(machines.try_quorate, "moved")
     machines.lab.partition(other, "others", networks=("a", "b", "san1"))
+    machines.confirm_off(other)
     beacons.until_on("moved", holder)
     machines.restore()
     beacons.keeps_running(beacons.of("moved")[-1], WIDE_TIMINGS.lease_s)

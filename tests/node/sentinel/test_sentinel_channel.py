@@ -21,6 +21,7 @@ from quorate.core.authority.messages import (
     SuspendLimits,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
+from quorate.core.fencing.watchdog_promise import WatchdogCondition, WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.sentinel_channel import (
@@ -110,6 +111,7 @@ REPORT = st.builds(
     unsettled=UNSETTLED,
     order=st.none() | ORDER,
     suspended=st.none() | TEXTS,
+    watchdog=st.none() | st.builds(WatchdogCondition, st.integers(0), st.text(), st.text()),
 )
 PATH = st.builds(
     PathState,
@@ -126,6 +128,7 @@ MESSAGES = {
     SentinelDesiredState: ORDER,
     SentinelReport: REPORT | st.builds(dataclasses.replace, REPORT, expiry_reports=st.tuples(REPORT, REPORT)),
     RenewLease: st.builds(RenewLease, st.text(), st.integers(0), TIME),
+    WatchdogOrder: st.builds(WatchdogOrder, TIME | st.just(float("inf")), st.integers(0)),
     DaemonKeepalive: st.builds(DaemonKeepalive),
     SetPairSignal: st.builds(SetPairSignal, st.text()),
     SetPeerAddresses: st.builds(

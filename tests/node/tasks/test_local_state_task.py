@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import json
 import os
 import pwd
@@ -182,6 +183,24 @@ async def test_owner_records_a_data_file_and_forgets_it_when_it_is_disposable(tm
             await task.run_round()
             await world.caught_up()
             assert world.view.local_state == {}
+
+
+@pytest.mark.parametrize(
+    ("name", "mode", "counts"), [("upload", "a", True), ("page", "r", False), ("a.log", "a", False)]
+)
+def test_every_write_to_a_network_mount_is_found_except_that_of_a_log(disk, name, mode, counts):
+    local = mount_of(str(disk), list(all_mounts()))
+    search = StateSearch((), [dataclasses.replace(local, type="nfs4")])
+    with holding(disk, {name: mode}) as pid:
+        assert search.while_online((), [pid], 0, ()) == ()
+    assert search.network_mounts == ({str(local.point)} if counts else set())
+
+
+def test_network_mount_counts_until_it_is_gone_or_belongs_to_the_group():
+    mounts = [Mount(Path("/"), "ext4", "/dev/a"), *(Mount(Path(one), "nfs4", "a:/b") for one in ("/mnt/a", "/mnt/own"))]
+    search = StateSearch(["/mnt/own"], mounts)
+    search.note_network_paths(["/mnt/a/volume", "/mnt/own/volume", "/mnt/gone"])
+    assert search.network_mounts == {"/mnt/a"}
 
 
 async def test_file_that_has_got_its_first_data_since_the_last_round_is_found_before_the_stop(tmp_path, disk):

@@ -52,3 +52,11 @@ async def test_node_reports_the_version_of_a_used_type_or_why_it_cannot_use_it(
             second = await next_report(first)
             assert (second.versions, list(second.unusable)) == ({}, ["own"])
             running.cancel()
+
+
+@pytest.mark.needs("ocf")
+async def test_node_reports_the_stop_timeout_only_of_agents_that_a_kill_does_not_stop(tmp_path: Path) -> None:
+    async with faces_world(tmp_path) as world:
+        task = TypeReportTask(GivenContext(world.view, world.store), InstalledTypes)
+        report = await asyncio.to_thread(task._inspect_types, ["ocf:heartbeat:Dummy", "ocf:heartbeat:symlink"], ())
+    assert report.stop_timeouts_ms == {"ocf:heartbeat:symlink": 15_000}

@@ -1,21 +1,19 @@
 """Control the machine's watchdog: a kernel device, or a file that fakes the device in tests.
 
-Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it. A driver that cannot
-be disarmed (nowayout, or no WDIOF_MAGICCLOSE) is rejected, because stopping Quorate would reset the machine.
+Opening the device arms the watchdog, each write pings it, and writing V before closing disarms it.
 """
-
-from __future__ import annotations
 
 import array
 import fcntl
 import json
 import os
 import stat
+import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Protocol
 
-from quorate.runtime import file_status
+from quorate.adapters.kernel.own_kernel import OwnKernel, SharedKernel
 
 WDIOC_GETSUPPORT: Final = 0x80285700
 WDIOC_GETTIMEOUT: Final = 0x80045707
@@ -25,6 +23,10 @@ WATCHDOG_INFO_BYTES: Final = 40
 WDIOF_MAGICCLOSE: Final = 0x0100
 WDIOF_SETTIMEOUT: Final = 0x0080
 LEGACY_WATCHDOG_RDEV: Final = os.makedev(10, 130)
+IPMI_PARAMETERS: Final = "/sys/module/ipmi_watchdog/parameters"
+_IPMI_IDENTITY: Final = b"IPMI"
+_NO_WAY_OUT: Final = "cannot be disarmed (nowayout), so a normal stop would reset the machine"
+_NO_MAGIC_CLOSE: Final = "stops whenever its device is closed (no magic close), so also if the sentinel is killed"
 
 
 class WatchdogUnusable(Exception):
@@ -47,27 +49,48 @@ class Watchdog(Protocol):
         ...
 
 
+def read_attribute(kernel: OwnKernel, name: str) -> str:
+    """Return the content of a file in sysfs or procfs, or "" if this kernel lacks it."""
+    try:
+        return kernel.path(name).read_text().strip()
+    except OSError:
+        return ""
+
+
+def has_ipmi_device(kernel: OwnKernel) -> bool:
+    """Return True if /dev/watchdog belongs to ipmi_watchdog. The kernel then numbers all other watchdogs from 1."""
+    return bool(read_attribute(kernel, f"{IPMI_PARAMETERS}/action")) and not read_attribute(
+        kernel, "/sys/class/watchdog/watchdog0/dev"
+    )
+
+
+def driver_fault(kernel: OwnKernel, description: str) -> str:
+    """Return why the watchdog that this directory of sysfs describes must not be armed, or "". Opens no device."""
+    if read_attribute(kernel, f"{description}/nowayout") in {"1", "Y"}:
+        return _NO_WAY_OUT
+    if read_attribute(kernel, f"{description}/action") == "none":
+        return "has the parameter action=none"
+    options = read_attribute(kernel, f"{description}/options")  # older kernels tell them only through the device
+    return _NO_MAGIC_CLOSE if options and not int(options, 16) & WDIOF_MAGICCLOSE else ""
+
+
 class DeviceWatchdog:
     """A watchdog that is a character device, such as /dev/watchdog0."""
 
-    def __init__(self, path: Path, sysfs: Path = Path("/sys")) -> None:
-        self._path = path
-        self._sysfs = sysfs
+    def __init__(self, kernel: OwnKernel, name: str) -> None:
+        self._kernel = kernel
+        self._name = name
+        self._path = kernel.path(name)
         self._device = -1
 
     def arm(self, timeout_s: int) -> float:
         """Open the device, set its timeout and read it back. May raise WatchdogUnusable, OSError."""
         number = self._path.stat().st_rdev  # the path can be a link, or have any name
-        description = (
-            "class/watchdog/watchdog0"
-            if number == LEGACY_WATCHDOG_RDEV
-            else f"dev/char/{os.major(number)}:{os.minor(number)}"
-        )
-        nowayout = self._sysfs / description / "nowayout"
-        if file_status.exists(nowayout) and nowayout.read_text().strip() == "1":
-            raise WatchdogUnusable(
-                f"watchdog {self._path} cannot be disarmed (nowayout): a normal stop would reset this machine"
-            )
+        description = f"/sys/dev/char/{os.major(number)}:{os.minor(number)}"
+        if number == LEGACY_WATCHDOG_RDEV:
+            description = IPMI_PARAMETERS if has_ipmi_device(self._kernel) else "/sys/class/watchdog/watchdog0"
+        if fault := driver_fault(self._kernel, description):
+            raise WatchdogUnusable(f"{self._name} {fault}")
         self._device = os.open(self._path, os.O_WRONLY | os.O_CLOEXEC)
         try:
             return self._set_up(timeout_s)
@@ -78,16 +101,16 @@ class DeviceWatchdog:
     def _set_up(self, timeout_s: int) -> float:
         support = array.array("B", bytes(WATCHDOG_INFO_BYTES))
         fcntl.ioctl(self._device, WDIOC_GETSUPPORT, support)
-        options = int.from_bytes(support[:4].tobytes(), "little")
+        options = int.from_bytes(support[:4].tobytes(), sys.byteorder)
+        if support[8:].tobytes().rstrip(b"\0") == _IPMI_IDENTITY:  # this driver has both, but reports no option
+            options |= WDIOF_MAGICCLOSE | WDIOF_SETTIMEOUT
         if not options & WDIOF_MAGICCLOSE:
-            raise WatchdogUnusable(
-                f"watchdog {self._path} cannot be stopped cleanly (no magic close): a normal stop would reset "
-                "this machine"
-            )
+            raise WatchdogUnusable(f"{self._name} {_NO_MAGIC_CLOSE}")
         number = array.array("i", [timeout_s])
         if options & WDIOF_SETTIMEOUT:
             fcntl.ioctl(self._device, WDIOC_SETTIMEOUT, number)
         fcntl.ioctl(self._device, WDIOC_GETTIMEOUT, number)
+        self.signal()  # IPMI's timer starts only now
         return float(number[0])
 
     def signal(self) -> None:
@@ -141,14 +164,22 @@ class FileWatchdog:
         temporary.replace(self._path)
 
 
-def open_watchdog(path: Path, now: Callable[[], float]) -> Watchdog:
-    """Return the watchdog at that path. Raises WatchdogUnusable if the path is neither a device nor a file."""
+def open_watchdog(name: str, kernel: OwnKernel | SharedKernel, now: Callable[[], float]) -> Watchdog:
+    """Return the watchdog at a path, without arming it. Raises WatchdogUnusable.
+
+    Without a kernel of its own, a node can have only a regular file.
+    """
     try:
+        path = kernel.path(name) if isinstance(kernel, OwnKernel) else Path(name)
         mode = path.stat().st_mode
     except OSError as problem:
-        raise WatchdogUnusable(f"{path}: {problem.strerror or problem}") from problem
-    if stat.S_ISCHR(mode):
-        return DeviceWatchdog(path)
+        raise WatchdogUnusable(f"{name}: {problem.strerror or problem}") from problem
+    except (SharedKernel, ValueError) as problem:
+        raise WatchdogUnusable(f"{name} is no absolute path of this machine") from problem
     if stat.S_ISREG(mode):
         return FileWatchdog(path, now)
-    raise WatchdogUnusable(f"{path} is neither a device nor a file")
+    if isinstance(kernel, SharedKernel):
+        raise WatchdogUnusable(str(kernel))
+    if stat.S_ISCHR(mode):
+        return DeviceWatchdog(kernel, name)
+    raise WatchdogUnusable(f"{name} is neither a device nor a file")

@@ -5,14 +5,22 @@ Examples: a group waits for fencing, a resource does not stop, or failover is su
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_local_time
 from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.failover.orphaned_resources import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_needing_manual_fencing
-from quorate.core.fencing.required_proof import fencing_shortfall, required_proof_level
-from quorate.core.fencing.watchdog_proof import watchdog_wait_s
+from quorate.core.fencing.late_writes import network_mounts
+from quorate.core.fencing.required_proof import (
+    fencing_shortfall,
+    proof_level_on,
+    required_proof_level,
+    unreserved_disks,
+)
+from quorate.core.fencing.watchdog_proof import watchdog_problem, watchdog_wait_s
 from quorate.core.group_run.unmanaged import unmanaged_report_problems, unmanaged_servers_status
 from quorate.core.membership.expulsion_limit import node_down_rate_limit
 from quorate.core.membership.versions import reported_software
@@ -62,19 +70,38 @@ def pending_fencing_problems(view: ClusterView) -> list[Problem]:
                     known=proof_sentence(needed_proof.proof),
                 )
             )
-        nodes_without_proof = nodes_needing_manual_fencing(view, group)
-        if nodes_without_proof:
-            nodes, where = join_names([node_label(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
-            if required_proof_level(view, group) == "watchdog":
-                found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
-                found += [
-                    warning("unit_requires_proof", where=where, unit=unit_name_of_type(spec.type), reason=why)
-                    for spec in view.resources_of.get(group, {}).values()
-                    if (why := kill_unsafe_reason(view, spec))
-                ]
-            else:
-                found.append(warning("fence_device_missing", where=where, group=name, nodes=nodes))
+        found += _manual_fencing_warnings(view, group, name)
     return found
+
+
+def _manual_fencing_warnings(view: ClusterView, group: str, name: str) -> Iterator[Problem]:
+    def named(nodes: Iterable[int], conjunction: str = "or") -> str:
+        return join_names([node_label(view, node) for node in nodes], conjunction)
+
+    if not (nodes := nodes_needing_manual_fencing(view, group)):
+        return
+    where, members = f"group.{name}", view.resources_of.get(group, {}).values()
+    if required_proof_level(view, group) == "fenced":
+        yield warning("fence_device_missing", where=where, group=name, nodes=named(nodes))
+        return
+    virtual = [node for node in nodes if proof_level_on(view, group, node, in_doubt=False) == "fenced"]
+    if virtual:
+        disks = join_names(sorted(spec.name for spec in unreserved_disks(view, group, in_doubt=False)))
+        yield warning("disk_needs_fencing", where=where, group=name, resources=disks, nodes=named(virtual))
+    if others := [node for node in nodes if node not in virtual]:
+        causes = {node: why for node in others if (why := watchdog_problem(view, node))}
+        said = (
+            f". On {named((node for node in causes if causes[node] == why), 'and')}, none can be armed: {why}"
+            for why in dict.fromkeys(causes.values())
+        )
+        yield warning("watchdog_missing", where=where, group=name, nodes=named(others), causes="".join(said))
+    for spec in members:
+        if others and (why := kill_unsafe_reason(view, spec)):
+            yield warning("unit_requires_proof", where=where, unit=unit_name_of_type(spec.type), reason=why)
+        if points := network_mounts(view, spec):
+            yield warning(
+                "mount_requires_proof", where=where, resource=view.resource_name(spec), mounts=join_names(points)
+            )
 
 
 def misplaced_resource_warnings(view: ClusterView) -> list[Problem]:

@@ -1,6 +1,6 @@
 """Decide when the watchdog of a lost node has certainly reset that node (design §4 rule 7).
 
-A node stops feeding its watchdog if its lease has expired and resources still run. So one watchdog timeout after the
+A node stops feeding its watchdog if its lease has expired and resources do not stop. So one watchdog timeout after the
 node was declared down, it has either stopped its resources or been reset. The coordinator (the leader node) then
 records this in etcd, which lets the groups that require watchdog fencing fail over.
 
@@ -19,8 +19,22 @@ from quorate.model.records import Guard, KeyUnchanged, Put
 Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
 
+def has_watchdog(view: ClusterView, node: int) -> bool:
+    """Return True if a node has armed a watchdog, or will arm one for a group. A lost node keeps its last state."""
+    known, member = view.watchdogs.get(node), view.authority.members.get(node)
+    if known is None or member is None or known.record.incarnation != member.record.incarnation:
+        return False
+    return known.record.timeout_s > 0.0 or bool(known.record.device)
+
+
+def watchdog_problem(view: ClusterView, node: int) -> str:
+    """Return why a node can arm no watchdog; "" if it can, or has not said why."""
+    known = view.watchdogs.get(node)
+    return known.record.problem if known is not None else ""
+
+
 def watchdog_timeout_s(view: ClusterView, node: int, incarnation: str) -> float:
-    """Return the node's watchdog timeout in seconds, or 0.0 if the node armed no watchdog after joining."""
+    """Return how long to wait for the watchdog of an incarnation, in seconds; 0.0 if it is not armed."""
     known = view.watchdogs.get(node)
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 

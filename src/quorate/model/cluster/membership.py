@@ -132,10 +132,17 @@ class NodeFailureHistory(Value, frozen=True, kw_only=True):
 
 
 class WatchdogStatus(Value, frozen=True, kw_only=True):
-    """A node's report that its watchdog is armed, with the timeout. It is valid until the node restarts."""
+    """A node's report about its watchdog. It is valid until the node restarts (`core.fencing.watchdog_promise`)."""
 
     incarnation: str
     timeout_s: float = 0.0
+    """So many seconds after the end of its lease, the node has stopped everything or is reset. 0.0: it is not armed."""
+    serial: int = 0
+    """Identifies this promise to the node's sentinel."""
+    device: str = ""
+    """The watchdog that is armed, or that the node will arm for a group that needs one."""
+    problem: str = ""
+    """Why the node has no such device."""
 
 
 class JoinRequest(Value, frozen=True, kw_only=True):

@@ -26,7 +26,7 @@ _TIED: Final = ("ConsistsOf", "BoundBy", "PropagatesStopTo")
 _COMMANDS: Final = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost")
 ANALYZED_UNIT_PROPERTIES: Final = (
     *("Id", "LoadState", "Type", "RemainAfterExit", "PAMName", "TriggeredBy", "UnitFileState", "After"),
-    *("FragmentPath", "What", "Where", "WantedBy", "RequiredBy"),
+    *("FragmentPath", "What", "Where", "WantedBy", "RequiredBy", "TimeoutStopUSec"),
     *_PULLED,
     *_TIED,
     *_COMMANDS,
@@ -49,6 +49,8 @@ _CHANGERS: Final = frozenset(
 """Programs whose changes to the machine outlive all processes."""
 _IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
 _UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(re)?start\b")
+_DAY_MS: Final = 86_400_000
+_SPAN_MS: Final = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000}
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
 
@@ -64,6 +66,8 @@ class UnitAnalysis(LocalValue, kw_only=True):
     """Why this machine cannot start the unit now, although it has the unit."""
     needs_stop: str = ""
     """Why it is not enough to kill the processes of the unit."""
+    stop_timeout_ms: int = 0
+    """The longest `TimeoutStopSec=` of the unit and its companions."""
     members: tuple[str, ...] = ()
     """The unit, its sockets and timers, and the units that start and stop with it, in the order of their stop."""
     triggers: tuple[str, ...] = ()
@@ -95,6 +99,7 @@ def analyze_unit(unit: str, known: Mapping[str, UnitProperties]) -> UnitAnalysis
     return UnitAnalysis(
         refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
         needs_stop=_clean_stop_reason(own, parts),
+        stop_timeout_ms=max(_stop_timeout_ms(known[one]) for one in services),
         members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
         triggers=tuple(
             name for name in (*triggers, *parts) if known[name].get("UnitFileState", "").startswith("enabled")
@@ -146,6 +151,12 @@ def _clean_stop_reason(own: UnitProperties, parts: list[str]) -> str:
     if changers := sorted(programs & (_CHANGERS | {"ip"} if changes_network else _CHANGERS)):
         return f"changes the machine with {join_names(changers)}"
     return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
+
+
+def _stop_timeout_ms(settings: UnitProperties) -> int:
+    """Read a time span such as `1min 30s`. More than a day counts as a day, and so does `infinity`."""
+    parts = re.findall(r"([\d.]*)([a-z]+)", settings.get("TimeoutStopUSec", ""))
+    return min(_DAY_MS, round(sum(float(number or 1) * _SPAN_MS.get(unit, _DAY_MS) for number, unit in parts)))
 
 
 def _companion_units(settings: UnitProperties) -> set[str]:

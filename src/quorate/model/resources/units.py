@@ -39,6 +39,8 @@ class UnitsStatus(Value, frozen=True, kw_only=True):
     """Why the node cannot use a unit that it has, as the end of a sentence about the unit. The unit is *missing*."""
     needs_stop: dict[str, str] = {}
     """Why killing a unit's processes does not stop it, in the same form. Its group then requires a watchdog."""
+    stop_timeouts_ms: dict[str, int] = {}
+    """The `TimeoutStopSec=` of each of these units."""
 
 
 def is_essential_unit(unit: str) -> bool:

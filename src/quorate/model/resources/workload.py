@@ -402,6 +402,8 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
     """True while an address of the resource is missing, and is expected back."""
     disk_hangs: bool = False
     """True if the resource cannot stop, because its disk hangs."""
+    is_reserved: bool = False
+    """True while the resource holds a SCSI-3 reservation of each of its disks."""
     unsaved_checkpoint: str = ""
     """The path of a checkpoint that could not be saved after the resource had stopped. The daemon sets it."""
     waiting_properties: tuple[str, ...] = ()

@@ -102,8 +102,10 @@ class FilePaths:
         """A marker that a person has let this node form the cluster although another site is silent."""
         self.boot_id: Final = self.run / "boot_id"
         """A file whose content is unique to this boot. A reboot removes it."""
+        self.volatile_watchdog_marker: Final = self.run / "watchdog-armed"
+        """A marker that exists while a watchdog is armed that node.toml does not name."""
         self.watchdog_marker: Final = self.state / "watchdog-armed"
-        """A marker that exists while a watchdog is armed. It survives a reset, so the next start can report the
+        """The same for a named one. It survives a reset, so the next start can report the
         reset."""
         self.sentinel_lock: Final = self.run / "sentinel.lock"
         """The lock file that ensures that a node has only one sentinel."""

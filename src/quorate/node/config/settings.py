@@ -65,7 +65,7 @@ SETTING_DESCRIPTIONS: Final = {
     "link_wait_s": (
         "Longest wait, in seconds, for network links after a start, before this node forms a cluster. 0: none."
     ),
-    "watchdog": "Device that resets this machine if the sentinel stops working, such as /dev/watchdog0. Empty: none.",
+    "watchdog": "Watchdog device that is always armed. Empty: the node finds one, and arms it while a group needs it.",
     "watchdog_timeout_s": (
         "Seconds without a signal until the watchdog resets this machine. Groups that require it wait this time more."
     ),

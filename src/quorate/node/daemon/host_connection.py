@@ -328,6 +328,7 @@ def flags_from_report(state: channel.StateReport) -> ResourceFlags:
         check=state.check,
         waits_for_network=state.waits_for_network,
         disk_hangs=state.disk_hangs,
+        is_reserved=state.is_reserved,
         waiting_properties=state.waiting_properties,
         processes=state.processes,
     )

@@ -29,3 +29,5 @@ class Facilities(LocalValue):
     """Closes the socket at which the resource's programs reach the cluster."""
     list_pids: Callable[[], set[int]] = set
     """Returns the PIDs of all processes and units of the resource. Thread-safe."""
+    is_reserved: Callable[[], bool] = bool
+    """Returns True if the resource has reserved each disk that it has tried to reserve, and at least one."""

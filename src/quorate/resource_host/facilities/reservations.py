@@ -46,14 +46,22 @@ class ScsiReservationManager(Reservations):
         self._log = log
         self._open_disk = open_disk
         self._keys: dict[str, int] = {}
+        self._is_held: dict[str, bool] = {}
+        """For each disk between `reserve` and `release`: True if this node has its reservation."""
+
+    def holds_all(self) -> bool:
+        """Return True if the resource has reserved each disk that it has tried to reserve, and at least one."""
+        return bool(self._is_held) and all(self._is_held.values())
 
     @override
     async def reserve(self, disk: str) -> None:
         key = self._resource << 32 | secrets.randbelow(1 << 32)
         path = file_systems.resolve_device_path(disk)
         self._keys[path] = key  # even if this call is interrupted, the disk may soon be reserved
+        self._is_held[path] = False
         try:
             await in_thread(self._take, path, key)
+            self._is_held[path] = True
         except HoldRefused:
             raise  # the key may be registered, so `release` must know it
         except Exception as problem:
@@ -68,6 +76,7 @@ class ScsiReservationManager(Reservations):
     async def release(self, disk: str) -> None:
         path = file_systems.resolve_device_path(disk)
         key = self._keys.pop(path, None)
+        self._is_held.pop(path, None)
         if key is not None:
             try:
                 await in_thread(self._release, path, key)

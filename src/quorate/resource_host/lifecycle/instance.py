@@ -202,6 +202,7 @@ class Instance:
             check=self._health_check.result,
             waits_for_network=self._waits_for_network and self.is_primary,
             disk_hangs=self._disk_hangs,
+            is_reserved=self._facilities.is_reserved(),
             waiting_properties=self._pending_property_names() if self.is_primary else (),
             processes=self._watch.result if self._watch is not None else None,
         )

@@ -23,6 +23,7 @@ from quorate.core.authority.step_context import (
     UnknownOutcome,
 )
 from quorate.core.failover.replica_reports import replicated_resource
+from quorate.core.fencing.watchdog_demand import WatchdogDemand
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupController
 from quorate.core.group_run.start_order import StartOrder
@@ -109,6 +110,7 @@ class DaemonStateMachine:
         self.lease_history = LeaseHistory(node, self.view)
         """The caller fills it, because only the caller knows when a report arrives, or when a request is sent."""
         self._own_limits = SuspendLimitTracker(node, self.view)
+        self._watchdog_demand = WatchdogDemand(node, self.view)
         self.sentinel_report: SentinelReport | None = None
         self.paths: tuple[PathState, ...] = ()
         """Every path to every other node, as the sentinel last reported."""
@@ -365,6 +367,7 @@ class DaemonStateMachine:
             again = self._assign(touched, busy)
         if self.hosts_ready:
             self._outputs += self._own_limits.update(touched, self.membership.incarnation)
+            self._outputs += self._watchdog_demand.update(touched, self.membership.incarnation)
             self._run(touched, now, report, busy)
         self.dirty.ids |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
@@ -452,7 +455,6 @@ class DaemonStateMachine:
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
-        armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
         if self.view.authority.members[self.node].record.suspicion is not None:
             self._suspected_at = now
         paths = None
@@ -470,7 +472,7 @@ class DaemonStateMachine:
             build_software_status_write(
                 self.view, self.node, replace(self.membership.software, lacks_resource_host=lacks_host)
             ),
-            build_watchdog_status_write(self.view, self.node, incarnation, armed_s),
+            build_watchdog_status_write(self.view, self.node, incarnation, report),
             build_lease_expiry_write(self.view, self.node, self.own_lapses.status(now, self._wall_s())),
             paths,
         ):

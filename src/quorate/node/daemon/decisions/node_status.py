@@ -10,7 +10,9 @@ from collections.abc import Callable, Sequence
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
+from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.step_context import CommitRequest
+from quorate.core.fencing.watchdog_promise import WatchdogCondition
 from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -38,10 +40,21 @@ def build_software_status_write(view: ClusterView, node: int, ours: SoftwareInfo
     return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
-def build_watchdog_status_write(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
-    """Build the transaction that publishes this node's watchdog timeout; None if it is unchanged or `armed_s` is 0."""
-    ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
-    return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
+def build_watchdog_status_write(
+    view: ClusterView, node: int, incarnation: str, report: SentinelReport
+) -> CommitRequest | None:
+    """Build the transaction that publishes what the sentinel reports about its watchdog; None if that is unchanged."""
+    if report.incarnation != incarnation or not (report.watchdog or report.watchdog_s):
+        return None
+    condition = report.watchdog or WatchdogCondition()
+    ours = WatchdogStatus(
+        incarnation=incarnation,
+        timeout_s=report.watchdog_s,
+        serial=condition.serial,
+        device=condition.device,
+        problem=condition.problem,
+    )
+    return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours)
 
 
 def build_lease_expiry_write(view: ClusterView, node: int, ours: LeaseExpiryStatus | None) -> CommitRequest | None:

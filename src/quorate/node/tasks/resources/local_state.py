@@ -118,7 +118,7 @@ class LocalStateTask:
         spec, known = view.resources.get(own), view.local_state.get(own)
         if spec is None or not may_have_local_state(view, spec.record):
             return None
-        return self._search_open_files(own) if known is None else None
+        return self._search_open_files(own) if known is None or not known.record.paths else None
 
     async def _search_open_files(self, own: str) -> None:
         # The declarations would need other programs, so they count only as far as a round has read them.
@@ -163,8 +163,12 @@ class LocalStateTask:
         if assignment.record.owner != node or (is_elsewhere and not watch.run.is_online):
             return True  # only a resource that runs here shows that its data are no longer those of another node
         earlier = known.record.paths if known is not None and not is_elsewhere else ()
-        paths = await self._search(spec.record, watch, earlier, handles, mounts)
-        record = LocalState(node=node, paths=paths) if paths else None
+        # A program does not keep its files open, so a network mount counts for as long as the owner has it.
+        written = known.record.network_mounts if known is not None else ()
+        found = await self._search(
+            spec.record, watch, LocalState(node=node, paths=earlier, network_mounts=written), handles, mounts
+        )
+        record = found if found.paths or found.network_mounts else None
         if record == (known.record if known is not None else None):
             return True
         key = keys.LOCAL_STATE + own
@@ -180,10 +184,10 @@ class LocalStateTask:
         self,
         spec: ResourceSpec,
         watch: _Watch,
-        earlier: tuple[StatePath, ...],
+        earlier: LocalState,
         handles: list[Handle],
         mounts: list[Mount],
-    ) -> tuple[StatePath, ...]:
+    ) -> LocalState:
         view, node, now_s = self._context.view, self._context.node, asyncio.get_running_loop().time()
         moving, has_unknown_disk = moving_paths_of(view, spec, node), may_get_unknown_disk(view, spec)
         trusts_guesses = watch.run.is_online or not has_disk(view, spec)
@@ -192,15 +196,20 @@ class LocalStateTask:
             watch.declared_until_s = now_s + DECLARATIONS_INTERVAL_S
         declared = [one for one in watch.declared if trusts_guesses or one.evidence != "guessed"]
 
-        def search() -> tuple[StatePath, ...]:
+        def search() -> tuple[tuple[StatePath, ...], set[str]]:
             ignored = (*moving, *spec.disposable_paths, *map(os.path.realpath, spec.disposable_paths))
             finder = StateSearch(ignored, mounts, has_unknown_disk=has_unknown_disk)
+            named = (one.path for one in declared if one.evidence == "declared" and not one.in_container)
+            finder.note_network_paths((*earlier.network_mounts, *named))
             if watch.run.is_online:
-                return finder.while_online(declared, _pids(handles), watch.run.since_s, earlier)
-            return finder.while_offline(() if has_unknown_disk else declared, watch.run.since_s, earlier)
+                paths = finder.while_online(declared, _pids(handles), watch.run.since_s, earlier.paths)
+            else:
+                paths = finder.while_offline(() if has_unknown_disk else declared, watch.run.since_s, earlier.paths)
+            return paths, finder.network_mounts
 
-        found = await watch.disk.run(search)
-        return paths_left_behind(view, spec, node, found) if spec.group in view.groups else ()
+        found, points = await watch.disk.run(search)
+        paths = paths_left_behind(view, spec, node, found) if spec.group in view.groups else ()
+        return LocalState(node=node, paths=paths, network_mounts=tuple(sorted(points)))
 
 
 def _read_machine(registry: Path) -> tuple[dict[str, list[Handle]], list[Mount]]:

@@ -15,6 +15,7 @@ from quorate.core.eligibility.missing_types import resource_types_report
 from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.resources.agents import STOP_TIMEOUT_PROPERTY, is_ocf_agent_type
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import ResourceTypesStatus
 from quorate.node.context import NodeContext
@@ -75,6 +76,7 @@ class TypeReportTask:
 
     def _inspect_types(self, used: list[str], removed: Collection[str]) -> ResourceTypesStatus:
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
+        stop_timeouts_ms = dict[str, int]()
         for name in removed:
             types.why_unusable(name)  # the catalogue forgets its manifest
         for name in used:
@@ -82,7 +84,10 @@ class TypeReportTask:
                 unusable[name] = reason
             elif (manifest := types.find(name)) is not None and manifest.code_version:
                 versions[name] = manifest.code_version
-        return ResourceTypesStatus(unusable=unusable, versions=versions)
+            elif manifest is not None and is_ocf_agent_type(name) and manifest.changes_more:
+                defaults = {one.name: one.default for one in manifest.properties}
+                stop_timeouts_ms[name] = int(str(defaults.get(STOP_TIMEOUT_PROPERTY, 0)))
+        return ResourceTypesStatus(unusable=unusable, versions=versions, stop_timeouts_ms=stop_timeouts_ms)
 
     async def _report(self, report: ResourceTypesStatus) -> None:
         known = self._context.view.types.get(self._context.node)

@@ -90,7 +90,8 @@ class UnitControlTask:
         unusable = {unit: why for unit, form in forms.items() if (why := form.fault or form.refusal)}
         states |= {unit: "missing" for unit in unusable if states[unit] != "running"}
         needs_stop = {unit: form.needs_stop for unit, form in forms.items() if form.needs_stop}
-        return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop)
+        timeouts_ms = {unit: forms[unit].stop_timeout_ms for unit in needs_stop}
+        return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop, stop_timeouts_ms=timeouts_ms)
 
     async def _stop(self, unit: str, form: UnitAnalysis) -> bool:
         """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
