@@ -95,6 +95,7 @@ def command(
         "chardev:console",
     ]
     argv += ["-device", "virtio-rng-pci", "-device", "i6300esb"]
+    argv += ["-device", "ipmi-bmc-sim,id=bmc", "-device", "isa-ipmi-kcs,bmc=bmc"]  # unused until ipmi_si is loaded
     # QEMU's writes stay in the host's page cache when it is killed, so it need not sync.
     argv += ["-drive", f"id=system,if=none,file={machine_directory}/system.qcow2,cache=unsafe"]
     argv += ["-device", "virtio-blk-pci,drive=system"]

@@ -23,6 +23,7 @@ from quorate.core.authority.messages import (
     SuspendLimits,
 )
 from quorate.core.authority.timings import Timings
+from quorate.core.fencing.watchdog_promise import WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.base import DECODING_ERRORS, prepare_for_decoding
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -207,6 +208,7 @@ ToSentinel = (
     SentinelDesiredState
     | RenewLease
     | SuspendLimits
+    | WatchdogOrder
     | DaemonKeepalive
     | SetPeerAddresses
     | SetHeartbeatTimings
@@ -248,7 +250,7 @@ _TAGS: Final[dict[type, str]] = {
     ProcessListReport: "Processes",
 }
 _OPTIONAL_FIELDS: Final = frozenset(
-    {"keeps_running", "peers_kept_running", "pair_signals", "links_due_at", "expiry_reports"}
+    {"keeps_running", "peers_kept_running", "pair_signals", "links_due_at", "expiry_reports", "watchdog"}
 )
 """These fields are sent only if they are set. Add new fields here, because an older process rejects them."""
 

@@ -109,13 +109,16 @@ class Watchdog:
         self._timeout_s = timeout_s
         self._reset = reset
         self._signals = 0
+        self.is_armed = False
 
     def signal(self) -> None:
         """Arm the watchdog, or start its time-out again."""
+        self.is_armed = True
         self._signals += 1
         signals = self._signals
         self._machine.after(self._timeout_s, lambda: self._reset() if self._signals == signals else None)
 
     def disarm(self) -> None:
         """Disarm the watchdog, so that it does not reset the machine."""
+        self.is_armed = False
         self._signals += 1

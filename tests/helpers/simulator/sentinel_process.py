@@ -20,6 +20,7 @@ from quorate.core.authority.lease import (
 )
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
+from quorate.core.fencing.watchdog_promise import WatchdogCondition, WatchdogOrder, WatchdogPromise
 from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop
@@ -84,7 +85,8 @@ class SimSentinel:
         self._disk = disk
         self._channel = channel
         self._service = service
-        self._watchdog = watchdog
+        self.watchdog = watchdog
+        self.promise = WatchdogPromise()
         self._sessions = sessions
         self._on_end_all = on_end_all
         self._timeline = machine.timeline
@@ -99,10 +101,10 @@ class SimSentinel:
     def start(self, ended: str) -> None:
         """Start the sentinel. `ended` is the incarnation whose end it confirms; empty if it cannot confirm an end."""
         machine = self._machine
+        self.watchdog.disarm()  # a previous sentinel may have armed it, but no process of that time runs any more
         self.loop, self._thaw_is_due = self._new_loop(next(self._sessions), ended), False
         machine.lease_until = machine.granted_until = 0.0
         machine.paused_until["sentinel"] = 0.0  # SIGSTOP was sent to the previous process
-        self._watchdog.disarm()  # a previous sentinel may have armed it, but no process of that time runs any more
         self._host.thaw()
         self._host.start()
         self.step()
@@ -112,6 +114,9 @@ class SimSentinel:
         machine = self._machine
         self.routes = RouteSelector()
         parts = self._options.parts
+        was_armed, self.promise = self.watchdog.is_armed, WatchdogPromise()
+        if was_armed:
+            self.promise.offer(0.0, machine.clock())
         loop = parts.sentinel(
             machine.number,
             self._options.timings,
@@ -212,6 +217,8 @@ class SimSentinel:
             case SuspendLimits(groups=groups):
                 if self._options.can_suspend:
                     self.loop.limit_suspension({one.group: one.limit_s for one in groups})
+            case WatchdogOrder():
+                self.promise.apply_order(message, now)
             case None:
                 self.loop.on_progress(now)
         self.step()
@@ -244,6 +251,8 @@ class SimSentinel:
         if loop is None:
             return
         assert machine.running("sentinel"), "the simulator lets a stopped sentinel run"
+        if self._options.watchdog_s:
+            self._serve_watchdog(loop, machine.clock())
         for output in loop.take_outputs():
             match output:
                 case SendDatagram(node=to, network=network, frame=frame):
@@ -263,7 +272,6 @@ class SimSentinel:
                     machine.lease_until, machine.ending_s, machine.granted_until = until, ending_s, output.granted_until
                     machine.freezing_s = FREEZE_DEADLINE_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
-                    loop.watchdog_s = self._options.watchdog_s
                 case ReportDaemonHang():
                     self._timeline.counts[(12, "service hung")] += 1
                     if self._channel.connected:
@@ -272,10 +280,18 @@ class SimSentinel:
             return
         now = machine.clock()
         self._look_at_paths(loop, now)
-        if loop.watchdog_s and loop.lease.is_safe(now):
-            self._watchdog.signal()
         self._tell_checker(loop, now)
         self._set_timer(loop.deadline())
+
+    def _serve_watchdog(self, loop: SentinelLoop, now: float) -> None:
+        """Arm, feed or disarm the watchdog, and report it, as `node.sentinel.watchdog` does."""
+        promise, lease = self.promise, loop.lease
+        if not promise.must_be_armed:
+            self.watchdog.disarm()
+        elif not self.watchdog.is_armed or lease.is_safe(now) or promise.is_stop_on_time(lease.run_until, now):
+            self.watchdog.signal()
+        timeout_s = promise.timeout_s(self._options.watchdog_s * promise.must_be_armed)
+        loop.set_watchdog(timeout_s, WatchdogCondition(promise.serial, "/dev/watchdog0"), now)
 
     def _tell_checker(self, loop: SentinelLoop, now: float) -> None:
         """Tell the checker whether this node acts as the coordinator."""

@@ -12,6 +12,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from quorate.core.authority.timings import LeaseTimes
+from quorate.core.fencing.watchdog_promise import WatchdogCondition
 from quorate.model.quorum.member_log import RaftLogPosition
 
 
@@ -199,7 +200,7 @@ class SentinelReport:
     """Monitored peers whose heartbeats have been missing for the suspicion timeout."""
     unsettled: tuple[InDoubtTransaction, ...] = field(default=())
     watchdog_s: float = 0.0
-    """Timeout of the armed watchdog, in seconds; 0.0 if no watchdog is armed."""
+    """Seconds after the end of its lease in which this node has stopped or is reset; 0.0 without a watchdog."""
     order: SentinelDesiredState | None = None
     """The desired state in effect. Only the first report to a newly connected daemon contains it."""
     lapsed_at: float = 0.0
@@ -219,6 +220,7 @@ class SentinelReport:
     """Until when other nodes may still return from an outage (design §4, rule 16); 0.0 if no lease has expired."""
     expiry_reports: tuple[SentinelReport, ...] = ()
     """Earlier reports about the last lease expiry. Only the first report to a newly connected daemon contains them."""
+    watchdog: WatchdogCondition | None = None
 
     @property
     def is_alone(self) -> bool:
@@ -242,5 +244,6 @@ class SentinelReport:
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
             *(self.is_ending, self.runs_without_lease, self.peers_kept_running, self.pair_signals),
+            self.watchdog,
             *map(_STABLE_FIELDS, self.heard),
         )

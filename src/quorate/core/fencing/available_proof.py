@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.core.fencing.required_proof import required_proof_level
+from quorate.core.fencing.required_proof import proof_level_on, required_proof_level
 from quorate.core.fencing.targets import fence_levels
-from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
+from quorate.core.fencing.watchdog_proof import has_watchdog
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.resources.proofs import ProofLevel
@@ -20,16 +20,14 @@ def can_fence_automatically(view: ClusterView, node: int, level: ProofLevel) -> 
     # A fence device gives the strongest proof, but it does not work without its password.
     if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
         return True
-    member = view.authority.members.get(node)  # a node that is down is judged by its last incarnation
-    armed_s = watchdog_timeout_s(view, node, member.record.incarnation) if member is not None else 0.0
-    return level == "watchdog" and armed_s > 0.0
+    return level == "watchdog" and has_watchdog(view, node)
 
 
 def nodes_needing_manual_fencing(view: ClusterView, group: str) -> tuple[int, ...]:
     """Return the group's possible owners that an operator would have to fence manually if they failed."""
-    level = required_proof_level(view, group)
-    if level == "lease":
+    if required_proof_level(view, group) == "lease":
         return ()
     members = view.resources_of.get(group, {}).values()
     able = [n for n in sorted(view.nodes) if all(not m.possible_owners or n in m.possible_owners for m in members)]
-    return tuple(node for node in able if not can_fence_automatically(view, node, level))
+    levels = {node: proof_level_on(view, group, node, in_doubt=False) for node in able}
+    return tuple(node for node, level in levels.items() if not can_fence_automatically(view, node, level))

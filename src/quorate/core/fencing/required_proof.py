@@ -10,6 +10,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.eligibility.unit_control import kill_unsafe_reason
+from quorate.core.fencing.late_writes import network_mounts, writes_without_reservation
+from quorate.core.membership.versions import is_virtual
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import StopProof
@@ -48,7 +50,8 @@ def resource_proof_level(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
     """Return the proof level (lease, watchdog or fenced) that a resource requires before it fails over."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to a separate disk
-    return "watchdog" if spec.required_proof == "lease" and kill_unsafe_reason(view, spec) else spec.required_proof
+    outlives_kill = spec.required_proof == "lease" and (kill_unsafe_reason(view, spec) or network_mounts(view, spec))
+    return "watchdog" if outlives_kill else spec.required_proof
 
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
@@ -66,6 +69,23 @@ def required_proof_level(view: ClusterView, group: str) -> ProofLevel:
     return max([known.record.required_proof if known is not None else "lease", *levels], key=PROOF_LEVELS.index)
 
 
+def unreserved_disks(view: ClusterView, group: str, *, in_doubt: bool = True) -> list[ResourceSpec]:
+    """Return the resources of a group for which the watchdog of a virtual node is no proof."""
+    members = view.resources_of.get(group, {}).values() if group in view.groups else ()
+    guarded = (spec for spec in members if resource_proof_level(view, spec) != "lease")
+    return [spec for spec in guarded if writes_without_reservation(view, spec, in_doubt=in_doubt)]
+
+
+def proof_level_on(view: ClusterView, group: str, node: int, *, in_doubt: bool = True) -> ProofLevel:
+    """Return the proof level that a group requires if `node` is its lost owner.
+
+    A watchdog pauses with its virtual machine. So there it proves only that the node has stopped, and may resume.
+    """
+    level = required_proof_level(view, group)
+    may_resume = level == "watchdog" and is_virtual(view, node)
+    return "fenced" if may_resume and unreserved_disks(view, group, in_doubt=in_doubt) else level
+
+
 def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
     """Return what fencing is still missing before a lost owner's group may fail over; None if nothing is."""
     known = view.assignments.get(group)
@@ -74,7 +94,7 @@ def fencing_shortfall(view: ClusterView, group: str) -> FencingShortfall | None:
     member = view.authority.members.get(known.record.owner)
     if member is None or member.record.state == "up" or member.record.incarnation != known.record.incarnation:
         return None  # the owner was evicted, is still up in that incarnation, or is back in another incarnation
-    level = required_proof_level(view, group)
+    level = proof_level_on(view, group, known.record.owner)
     if meets_proof_level(member.record.proof, level):
         return None
     return FencingShortfall(known.record.owner, member.record.proof, level)

@@ -520,10 +520,23 @@ PROBLEMS: Final[Messages] = {
     ),
     "watchdog_missing": Message(
         "group {group} requires the proof 'watchdog', but no watchdog or fence device can give this proof "
-        "for {nodes}. If such a node fails, an operator must confirm that the node is off",
+        "for {nodes}. If such a node fails, an operator must confirm that the node is off"
+        "{causes:[. On NODES, none can be armed: CAUSE]}",
         cause="The property required_proof of the group demands that a watchdog resets a lost node, or that it is "
         "fenced.",
-        remedy=f"set watchdog in node.toml on such a node, and restart the node. Or {_FENCE_DEVICE}",
+        remedy=f"let such a node arm a watchdog: docs/howto/watchdog.md. Or {_FENCE_DEVICE}",
+    ),
+    "disk_needs_fencing": Message(
+        "group {group} needs a fence device for {nodes}: a virtual machine can pause with its watchdog, and no SCSI "
+        "reservation would then reject the writes of {resources}. If such a node fails, an operator must confirm that "
+        "the node is off",
+        cause="A virtual machine that resumes after a takeover would write old data over those of the new owner.",
+        remedy=f"use a disk with SCSI-3 reservations, or a replicated disk. Or {_FENCE_DEVICE}",
+    ),
+    "mount_requires_proof": Message(
+        "resource {resource} requires the proof 'watchdog', because it writes to {mounts:MOUNTS} on a file server",
+        cause="The kernel sends such writes also after the program was killed, when a partition ends.",
+        remedy="if late writes do no harm there, add the mount point to the resource's disposable_paths",
     ),
     "vote_change_waits": Message(
         "a change of votes is delayed: {why}",

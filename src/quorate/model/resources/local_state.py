@@ -51,6 +51,8 @@ class LocalState(Value, frozen=True, kw_only=True):
 
     node: int
     paths: tuple[StatePath, ...]
+    network_mounts: tuple[str, ...] = ()
+    """The mount points of the network file systems to which the resource has written, and that no resource mounts."""
 
 
 def can_declare_state(type_name: str) -> bool:

@@ -24,6 +24,7 @@ from quorate.core.authority.messages import (
 )
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
+from quorate.core.fencing.watchdog_promise import WatchdogCondition
 from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
@@ -126,7 +127,7 @@ class SentinelLoop:
         self.log_led = False
         self.pair_signal = ""
         self.watchdog_s = 0.0
-        """The watchdog's timeout while it is armed, otherwise 0. The caller sets it."""
+        self._watchdog: WatchdogCondition | None = None
         self._wanted_timings = (timings, self.paces)
         self._retime_at = now
         self._boot_id = boot_id
@@ -217,6 +218,12 @@ class SentinelLoop:
         self.log, self.log_in_use, self.log_led = log, in_use, led
         if new:
             self._send_heartbeats(now)
+
+    def set_watchdog(self, timeout_s: float, condition: WatchdogCondition, now: float) -> None:
+        """Set what this node promises about its watchdog. Report a change immediately."""
+        if (timeout_s, condition) != (self.watchdog_s, self._watchdog):
+            self.watchdog_s, self._watchdog = timeout_s, condition
+            self._report(now)
 
     def receive(self, network: str, frame: Frame, now: float) -> None:
         """Handle an authenticated datagram. Ignore it if its sender is not in the cluster."""
@@ -496,6 +503,7 @@ class SentinelLoop:
             silent=self.links.unreachable_peers(now),
             unsettled=lease.order.unsettled,
             watchdog_s=self.watchdog_s,
+            watchdog=self._watchdog,
             lapsed_at=lease.lapsed_at,
             links_due_at=lease.links_due_at,
             stalled_at=self._stall[0],

@@ -32,6 +32,7 @@ from quorate.core.authority.lease import (
 )
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, HeartbeatTiming
+from quorate.core.fencing.watchdog_promise import WatchdogOrder
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import acquire_process_lock, harden, log
@@ -110,13 +111,7 @@ class Sentinel:
             self._on_all_terminated,
             lambda process: self._processes.host_of(process),  # noqa: PLW0108 - created below
         )
-        self._watchdog = WatchdogFeeder(
-            str(options.get("watchdog", "")),
-            int(cast("int", options.get("watchdog_timeout_s", 5))),
-            file_paths.watchdog_marker,
-            boot,
-            boot_time_s,
-        )
+        self._watchdog = WatchdogFeeder(file_paths, options, boot, boot_time_s)
         self._lease_page = LeaseWriter(file_paths.lease_page)
         if previous is None:
             session, ended = int.from_bytes(os.urandom(7)) + 1, self._handles_server.wait_for_orphans()
@@ -219,8 +214,7 @@ class Sentinel:
         for message in previous.messages:
             self._handle_message(message)
         self.loop.resume(previous.loop, now)
-        if previous.loop.watchdog_s:
-            self._watchdog.arm()
+        self._watchdog.resume()
         self._processes.take_over(previous.children, previous.request, now)
         self._fabric.choice.chosen.update(previous.routes)
         self.exit_status, self._archive_suffix = previous.end.exit_status, previous.end.archive_suffix
@@ -277,7 +271,9 @@ class Sentinel:
         if self._lease_renewed:
             self._lease_renewed = False
             self._replace_programs()
-        self._watchdog.step(safe=self.loop.lease.is_safe(now))
+        self._watchdog.step(self.loop.lease, now)
+        self.loop.set_watchdog(*self._watchdog.report, now)
+        self._execute_outputs()
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._run_periodic_checks(now)
@@ -344,8 +340,6 @@ class Sentinel:
                         granted_until_s=output.granted_until,
                     )
                     self._address_guard.renew(until)
-                    self._watchdog.arm()  # a node gets its first lease right after its admission
-                    self.loop.watchdog_s = self._watchdog.armed_s
                 case ReportDaemonHang():
                     pass  # the coordinator role is already released; `HangDetector` decides about a kill
 
@@ -390,6 +384,8 @@ class Sentinel:
                 self.loop.on_order(message, now)
             case RenewLease():
                 self.loop.on_renewal(message, now)
+            case WatchdogOrder():
+                self._watchdog.apply_order(message)
             case channel.DaemonKeepalive():
                 self.loop.on_progress(now)
             case channel.SetPeerAddresses():
@@ -505,7 +501,9 @@ class Sentinel:
         else:
             if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
                 self.loop.terminate(NODE_STOPPING_REASON, boot_time_s())
-            self._stop_deadline = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
+            limit_s = float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
+            self._stop_deadline = boot_time_s() + limit_s
+            self._watchdog.on_node_stop(limit_s)
             self._limit_suspension()
             self._daemon_connection.send(channel.StopNode())
 
@@ -524,7 +522,7 @@ class Sentinel:
         Disarm the watchdog if that is safe, remove the packet filter if it protects no address, and remove the sockets.
         If the node has left the cluster, stop its orphaned OCF resources, and archive its state directory.
         """
-        self._watchdog.disarm_if_safe(safe=self.loop.lease.is_safe(boot_time_s()))
+        self._watchdog.close(safe=self.loop.lease.is_safe(boot_time_s()))
         self._address_guard.close()
         self._fabric.close()
         for path in (self.file_paths.sentinel_socket, self.file_paths.handles_socket):

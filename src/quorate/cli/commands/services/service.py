@@ -59,6 +59,10 @@ REPLICATED_DISK_PROPERTY_PATTERN: Final = re.compile(
 FIRST_START_TIMEOUT_S: Final = 120.0
 """The default timeout of `quorate add`. The first start may create a database or pull an image."""
 
+_MISSING_PROOF_CODES = frozenset(
+    {"watchdog_missing", "fence_device_missing", "disk_needs_fencing", "mount_requires_proof"}
+)
+
 
 @click.command()
 @click.argument("name", metavar="NAME")
@@ -183,15 +187,18 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
     if is_started and any(one.type == REPLICATED_DISK_TYPE for one in group.resources):
         echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
     problems = [one for one in session.call(api.SHOW_CLUSTER()).problems if one.where == f"group.{group.name}"]
-    for problem in problems:
-        if problem.code in {"watchdog_missing", "fence_device_missing"}:
-            print_problem(problem)
+    lacks_proof = [one for one in problems if one.code in _MISSING_PROOF_CODES]
+    for problem in lacks_proof:
+        print_problem(problem)
     if local := [one for one in problems if one.code == "group_has_local_state"]:  # only its start could show that
         session.fail(local, ExitStatus.FAILED)
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
         return echo(f"next: {'; '.join(starts)}")
-    drill = f"quorate drill kill {owner or 'NODE'} --wait"
+    has_watchdog = group.properties.get("required_proof") == "watchdog" and not any(
+        one.code == "watchdog_missing" for one in lacks_proof
+    )
+    drill = f"quorate drill {'isolate' if has_watchdog else 'kill'} {owner or 'NODE'} --wait"
     return echo(f"next: when quorate status shows no problems, test a failover: {drill}")
 
 

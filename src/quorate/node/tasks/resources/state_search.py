@@ -12,7 +12,13 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.mounts import Mount, all_mounts, is_in_fstab
-from quorate.files.open_files import CONTAINER_STORAGE, LOCAL_FILE_SYSTEMS, mount_of, read_write_files
+from quorate.files.open_files import (
+    CONTAINER_STORAGE,
+    LOCAL_FILE_SYSTEMS,
+    NETWORK_FILE_SYSTEMS,
+    mount_of,
+    read_write_files,
+)
 from quorate.model.base import replace
 from quorate.model.resources.local_state import (
     MAX_STATE_PATHS,
@@ -42,6 +48,8 @@ class StateSearch:
         self._ignored, self._has_unknown_disk = ignored, has_unknown_disk
         self._mounts = mounts or list(all_mounts())
         self._uses_shared_storage = False
+        self.network_mounts = set[str]()
+        """The mount points of the network file systems on which a search has found data of the service."""
 
     def before_creation(self, declared: Iterable[StatePath], pids: Iterable[int]) -> tuple[StatePath, ...]:
         """Return where a new resource would keep data. `pids` are those of its service, if that runs already."""
@@ -88,10 +96,21 @@ class StateSearch:
                 yield StatePath(path=file.path, in_container=file.in_container)
             elif file.mount.type != "tmpfs":
                 self._uses_shared_storage = True
+                self._note_network_mount(file.mount)
         directories = [StatePath(path=path) for path in map(_save_directory, pids) if path]
         local = list(self._local(directories))
         self._uses_shared_storage |= bool(directories) and not local
         yield from local
+
+    def note_network_paths(self, paths: Iterable[str]) -> None:
+        """Add the network file systems of these paths to `network_mounts`. This touches no server."""
+        for path in paths:
+            if not is_within(path, self._ignored):
+                self._note_network_mount(mount_of(path, self._mounts))
+
+    def _note_network_mount(self, mount: Mount | None) -> None:
+        if mount is not None and mount.type in NETWORK_FILE_SYSTEMS and "ro" not in mount.options:
+            self.network_mounts.add(printable_text(str(mount.point)))
 
     def _skips(self, path: str) -> bool:
         return is_transient(path) or is_within(path, (*self._ignored, *_RUNTIME_DIRECTORIES))
