@@ -143,6 +143,25 @@ async def test_scheduled_verification_passes_and_a_damaged_page_or_backup_fails(
     assert not list(repository.glob("archive/main/*/00000002*"))
 
 
+async def test_backup_with_a_damaged_page_is_restored_but_seeds_no_replica_and_expires(replicas: Replicas) -> None:
+    use_repository(replicas, "repo1-retention-full=2", rebuild_from_backup=True, bin_directory=str(programs_of("18")))
+    first = replicas[1]
+    await begin(replicas)
+    await write(1, 1)
+    await ask(1, "CREATE INDEX numbers ON written (number); CHECKPOINT")
+    file = replicas.directory / "n1" / (await ask(1, "SELECT pg_relation_filepath('numbers')")).strip()
+    file.write_bytes(file.read_bytes()[:-4] + b"oops")
+    damaged = (await job(first, "backup", is_full=True)).backups[-1]
+    assert "has damaged pages" in (await job(first, "restore")).warnings[0]
+    separate(replicas[3])
+    about_the_writer, _ = (await job(replicas[3], "plan")).warnings
+    assert "on n1 when it last wrote. If it is lost, run" in about_the_writer
+    await ask(1, "REINDEX INDEX numbers")
+    await replicas[2].rebuild(at(1))
+    assert f"not from a backup: backup {damaged.name} has damaged pages" in lines_of(replicas[2])
+    assert (await job(first, "backup", is_full=True)).backups[:-1] == (damaged,)
+
+
 async def test_verification_gives_up_before_its_wal_fills_the_disk(replicas: Replicas) -> None:
     disk = replicas.directory / "disk"
     disk.mkdir()

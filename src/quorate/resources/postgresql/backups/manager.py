@@ -54,7 +54,7 @@ coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
 coalesce(min(modification) < now() - interval '{MAX_ARCHIVE_DELAY_S} s', false)
 FROM pg_stat_archiver LEFT JOIN pg_ls_archive_statusdir() ON name LIKE '%.ready'
 GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are our own
-STANDBY_REPO_CHECK_INTERVAL_S: Final = 300.0
+STANDBY_REPO_CHECK_INTERVAL_S: Final = 60.0
 
 
 def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> bool:

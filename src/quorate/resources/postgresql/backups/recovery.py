@@ -136,7 +136,7 @@ class PointInTimeRecovery:
         given = self._settings.parameters
         values = _SETTINGS | {
             "dynamic_library_path": given.get("dynamic_library_path", "$libdir"),
-            "max_locks_per_transaction": given.get("max_locks_per_transaction", "64"),
+            "max_locks_per_transaction": given.get("max_locks_per_transaction", "128"),  # the highest default
             "max_prepared_transactions": given.get("max_prepared_transactions", "1000"),
             "shared_preload_libraries": ", ".join(self._settings.preload),
         }

@@ -152,12 +152,16 @@ class Repository:
             f"pg1-port={settings.port}",
             f"pg1-socket-path={run}/{SOCKET_DIRECTORY}",
         )
+        # From 2.60, pgBackRest gives up at a damaged page. A restore may have no better backup, and warns first.
+        # Backups expire only after a good one. Older versions ignore the option with a warning.
+        commands = () if "checksum-page-error" in dict(given) else ("restore", "expire")
+        lenient = (f"[global:{command}]\nchecksum-page-error=n" for command in commands)
         programs = settings.bin_directory or self._directories.bindir  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PGBACKREST_SEARCH_PATH}", f"PGOPTIONS={PGOPTIONS}")
         argv = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
         wrapper = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIG_FILE}}}" "$@"\n'
         return {
-            CONFIG_FILE: "\n".join(("[global]", *lines, *own, "")),
+            CONFIG_FILE: "\n".join(("[global]", *lines, *own, *lenient, "")),
             _OVERFLOW: "\n".join(("[global]", "repo1-path=/dev/null", *limit, *own, "")) if limit else "",
             WRAPPER_SCRIPT_NAME: wrapper,
             ARCHIVE_SCRIPT_NAME: ARCHIVE_COMMAND_SCRIPT,

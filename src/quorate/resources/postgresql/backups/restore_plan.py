@@ -57,12 +57,9 @@ async def plan_restore(repository: Repository, record: BackupRecord, request: Da
         if history.contains(backup):
             (detailed,) = (await repository.catalog(backup.info.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
-            warnings, is_foreign = [*_warnings(record, writer, ignored)], has_other_writer(record, writer)
-            if is_foreign and repository.settings.parameters.get(LOGICAL_WORKERS_SETTING) != "0":
-                warnings.append(
-                    "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
-                    f"{LOGICAL_WORKERS_SETTING}=0 to its settings"
-                )
+            warnings, is_foreign = [*_warnings(writer, ignored)], has_other_writer(record, writer)
+            if is_foreign:
+                warnings.insert(0, _other_writer_warning(repository, writer))
             dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
             if target.time_s and backup.info.timeline <= dropped < history.timeline:
                 warnings.append(
@@ -94,12 +91,18 @@ def _candidates(catalog: BackupCatalog, writer: RepositoryWriter | None, target:
     return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
 
 
-def _warnings(record: BackupRecord, writer: RepositoryWriter | None, ignored: int) -> Iterator[str]:
-    if has_other_writer(record, writer):
-        yield (
-            f"{repository_writer_name(writer)} writes to this repository; that is right for a rehearsal. "
-            f"Only if this database replaces it, run {TAKE_REPOSITORY_COMMAND}"
-        )
+def _other_writer_warning(repository: Repository, writer: RepositoryWriter | None) -> str:
+    """Name both reasons for such a restore. The repository cannot tell if its writer, or that node, still exists."""
+    subscriptions = f"; if it has subscriptions, first add {LOGICAL_WORKERS_SETTING}=0 here, or they lose rows"
+    may_subscribe = repository.settings.parameters.get(LOGICAL_WORKERS_SETTING) != "0"
+    return (
+        f"these backups belong to another resource, which was {repository_writer_name(writer)} when it last wrote. "
+        f"If it is lost, run {TAKE_REPOSITORY_COMMAND} after the restore. If it still runs, leave the repository to it"
+        f"{subscriptions if may_subscribe else ''}"
+    )
+
+
+def _warnings(writer: RepositoryWriter | None, ignored: int) -> Iterator[str]:
     if ignored:
         yield (
             f"the restore does not follow timeline {ignored}, because another instance of the database has archived it"

@@ -172,6 +172,8 @@ class RestoreRunner:
         ]
         if not fitting:
             raise ResourceFailed("the repository has no backup of the primary's data yet")
+        if fitting[-1].has_corrupt_pages:  # a rebuild is how a replica gets rid of them
+            raise ResourceFailed(f"backup {fitting[-1].info.name} has damaged pages")
         recovery = await self._recovery(self._repository.settings, fitting[-1])
         await recovery.restore_files({})
         done = await recovery.replay_wal(RestoreTarget(), history)
