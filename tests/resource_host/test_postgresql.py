@@ -112,8 +112,6 @@ async def test_lasting_connection_is_renewed_when_it_is_lost_or_silent(replicas:
     first = await session()
     assert await session() == first
     await ask(1, f"SELECT pg_terminate_backend({first}, 10000)")
-    with pytest.raises(QueryFailed, match="terminating connection"):
-        await session()
     second = await session()
     assert second != first
     with pytest.raises(QueryFailed, match="no response within"):

@@ -124,6 +124,7 @@ WRONG_VALUES: tuple[tuple[dict[str, PropertyValue], str], ...] = (
     ({"settings": ["wrok_mem=16MB"]}, 'unrecognized configuration parameter "wrok_mem"'),
     ({"settings": ["shared_buffers=much"]}, '"shared_buffers": "much"'),
     ({"settings": ["ssl=on"]}, '/n1/server.crt": No such file'),
+    ({"settings": ["lc_messages=de_DE.UTF-8"]}, "lc_messages must be English"),
     ({"preload": ["nil"]}, 'could not access file "nil"'),
     ({"access": ["hostssl all all all trust", "host all all all trsut"]}, '"trsut"; entry 2 of access'),
     ({"ident": ["people ann"]}, "missing entry"),
@@ -417,8 +418,7 @@ async def test_slots_that_a_failover_loses_are_named_and_do_not_stay_behind(repl
     await ask(1, "SELECT pg_create_logical_replication_slot('shop', 'pgoutput')")
     await ask(1, "SELECT pg_create_physical_replication_slot('forgotten', true)")
     await ask_as_host(first)
-    assert first.problem().startswith("a move or a failover would lose the logical slots shop; ")
-    assert first.details().local_slots == ("shop",)
+    assert (first.details().local_slots, first.problem()) == (("shop",), "")
     change(first, settings=[SMALL, "max_slot_wal_keep_size=16MB", "wal_keep_size=0"])
     await ask(1, "CREATE TABLE large AS SELECT generate_series(1, 220000)")
     await until(lambda: "no client uses the slot forgotten" in first.problem(), first)

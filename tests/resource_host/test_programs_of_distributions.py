@@ -25,7 +25,7 @@ def install(directory: Path, version: str) -> Path:
 def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newest(tmp_path: Path) -> None:
     debian = install(tmp_path / "usr/lib/postgresql/15/bin", "15")
     pgdg, rhel = install(tmp_path / "usr/pgsql-17/bin", "17"), install(tmp_path / "usr/bin", "16")
-    install(tmp_path / "usr/lib/postgresql/19/bin", "19")
+    install(tmp_path / "usr/lib/postgresql/20/bin", "20")
     assert [find_bindir(DEFAULTS, version, tmp_path) for version in ("15", "16", "17", "")] == [
         debian,
         rhel,
@@ -34,14 +34,14 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
     ]
     with pytest.raises(BinariesNotFound, match="data of PostgreSQL 18, but this node does not have this version"):
         find_bindir(DEFAULTS, "18", tmp_path)
-    with pytest.raises(BinariesNotFound, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
-        find_bindir(DEFAULTS, "19", tmp_path)
+    with pytest.raises(BinariesNotFound, match="data of PostgreSQL 20, but this type needs PostgreSQL 15 to 19"):
+        find_bindir(DEFAULTS, "20", tmp_path)
 
 
 def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
     settings = replace(DEFAULTS, bin_directory=str(own := tmp_path / "opt/bin"))
-    with pytest.raises(BinariesNotFound, match="opt/bin has none of PostgreSQL 15 to 18"):
+    with pytest.raises(BinariesNotFound, match="opt/bin has none of PostgreSQL 15 to 19"):
         find_bindir(settings, "", tmp_path)
     install(own, "18")
     assert find_bindir(settings, "", tmp_path) == own

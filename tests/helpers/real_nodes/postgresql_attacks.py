@@ -40,7 +40,7 @@ async def _listening(node: int, serve: Callable[[Reader, Writer], Awaitable[None
 
 
 @contextlib.asynccontextmanager
-async def wire(node: int, to: int) -> AsyncIterator[bytearray]:
+async def wire(node: int, to: int, delay_s: float = 0.0) -> AsyncIterator[bytearray]:
     """Pass on all connections from the address of one node to another node, and record their bytes."""
     seen = bytearray()
 
@@ -48,7 +48,10 @@ async def wire(node: int, to: int) -> AsyncIterator[bytearray]:
         with contextlib.closing(writer):
             while data := await reader.read(1 << 16):
                 seen.extend(data)
-                writer.write(data)
+                if delay_s:
+                    asyncio.get_running_loop().call_later(delay_s, writer.write, data)
+                else:
+                    writer.write(data)
 
     async def serve(reader: Reader, writer: Writer) -> None:
         answers, questions = await asyncio.open_connection(f"127.0.0.{to}", PORT)

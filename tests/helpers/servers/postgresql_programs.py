@@ -1,4 +1,4 @@
-"""The PostgreSQL that the tests use: that of this machine, or the major version in QUORATE_TEST_POSTGRESQL."""
+"""The PostgreSQL that the tests use: that of this machine, or the version or bindir in QUORATE_TEST_POSTGRESQL."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _of_this_machine() -> Path:
 
 
 _CHOSEN: Final = os.environ.get("QUORATE_TEST_POSTGRESQL", "")
-PROGRAMS: Final = programs_of(_CHOSEN) if _CHOSEN else _of_this_machine()
+PROGRAMS: Final = Path(_CHOSEN) if "/" in _CHOSEN else programs_of(_CHOSEN) if _CHOSEN else _of_this_machine()
 VERSION: Final = _version_in(PROGRAMS) or "0"
 PROGRAM_DIRECTORY: Final = str(PROGRAMS) if _CHOSEN else ""
 """The value of the property `bin_directory` with which a new database gets this version."""

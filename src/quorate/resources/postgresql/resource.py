@@ -25,7 +25,7 @@ from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.postgresql.backups.manager import BackupManager
 from quorate.resources.postgresql.config.binaries import BinariesNotFound, find_bindir
-from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
+from quorate.resources.postgresql.config.manifest import DEFAULT_ACCESS, MANIFEST, Settings
 from quorate.resources.postgresql.reconfiguration import Reconfigurer
 from quorate.resources.postgresql.replication.history import HistoryArchiver, history_file_name
 from quorate.resources.postgresql.replication.initdb import create_database
@@ -41,6 +41,7 @@ from quorate.resources.postgresql.server.crash import find_crash_in_log
 from quorate.resources.postgresql.server.directories import DirectoryManager, data_version
 from quorate.resources.postgresql.server.disk_check import DiskWriteChecker
 from quorate.resources.postgresql.server.full_disk import FullDiskPolicy
+from quorate.resources.postgresql.server.login_check import LoginChecker
 from quorate.resources.postgresql.server.postmaster import (
     REPLICATION_CONNINFO,
     STANDBY_MARKER,
@@ -57,7 +58,13 @@ from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
-from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Json, ResourceFailed, ResourceProblem
+from quorate.sdk.resource_type import (
+    CannotComeOnlineAnywhere,
+    CannotComeOnlineHere,
+    Json,
+    ResourceFailed,
+    ResourceProblem,
+)
 
 STANDBY_READY_TIMEOUT_S: Final = 2.0
 LOOKS_ALIVE_TIMEOUT_S: Final = 2.0
@@ -130,6 +137,7 @@ class Postgresql(ReplicatedType):
         self._rebuilder = Rebuilder(self.context, self._directories, self._server, self._logins)
         self._disk = FullDiskPolicy(self.context, self._directories, self._server)
         self._disk_check = DiskWriteChecker(self.context, self._server)
+        self._login_check = LoginChecker(self._server)
         self._reconfigurer = Reconfigurer(self._directories, self._server, self._config, lambda: self.own_file)
         self._slots = SlotManager(self.context, self._server)
         self._stall = StallDetector(unfrozen_time_s())
@@ -182,6 +190,12 @@ class Postgresql(ReplicatedType):
         if not (await self._directories.inspect(settings)).usable:
             await create_database(self.context, self._directories, self._server)
             return
+        is_open = settings.access == [DEFAULT_ACCESS] and not settings.take_over  # take_over demands an own value
+        if is_open and await self._directories.was_served_by_others(settings):
+            raise CannotComeOnlineHere(
+                f"{settings.data_directory} has a database, and the default of access would open it to every address; "
+                "set take_over=true, and access to the lines of its pg_hba.conf, or choose an empty data_directory"
+            )
         if (await self._server.control_data()).was_standby:
             await self._config.write()
             await self._rebuilder.leave_standby_mode()
@@ -300,6 +314,7 @@ class Postgresql(ReplicatedType):
         await self._directories.require_usable(await self._reload_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
         await self._config.write(readers=True)
+        self._login_check.stop()
         await self._server.start(standby=True)
         self._is_standby, self._is_sealed, self._sealed_at = True, True, None
 
@@ -420,6 +435,10 @@ class Postgresql(ReplicatedType):
         if found.is_shutting_down:
             return "somebody has begun to shut it down"
         wanted, primary = self.read_settings(Settings), self._followed
+        if primary is not None:  # otherwise a failover may wait for this replica
+            self._login_check.start_if_due()
+            if self._login_check.needs_restart:
+                return self._login_check.problem
         if self._has_other_port and primary is not None and await self._rebuilder.responds_at(primary, wanted):
             return "the primary uses another port"
         if (
@@ -503,6 +522,7 @@ class Postgresql(ReplicatedType):
     async def _promote(self, generation: int, previous: int) -> int:
         """Promote PostgreSQL to timeline `generation`, but keep clients blocked. Return an LSN on that timeline."""
         self._is_primary, self._is_standby, self._followed, self._primary_problem = True, False, None, ""
+        self._login_check.stop()
         self._history = HistoryArchiver(self.context, self._server, generation)
         if previous > generation:
             raise CannotComeOnlineAnywhere(
@@ -542,6 +562,7 @@ class Postgresql(ReplicatedType):
         The resource host calls this every second, so it also runs the primary's periodic maintenance.
         """
         assert self.promotion is not None
+        self._login_check.start_if_due()
         try:
             followers = await self._sync_standbys.followers()
             weak = ", ".join(words for (words,) in await self._server.query(statements.ASYNC_COMMIT_OVERRIDES_QUERY))
@@ -593,14 +614,15 @@ class Postgresql(ReplicatedType):
     def problem(self) -> str:
         """Return a warning if a standby does not replicate, or a primary's commits are at risk. Otherwise ""."""
         if self._is_primary:
-            return self._sync_standbys.problem or self._primary_problem
+            problems = (self._login_check.problem, self._sync_standbys.problem or self._primary_problem)
+            return "; ".join(filter(None, problems))
         if not self._is_standby:
             return ""
         is_refused = self._followed is not None and not self._streams
         refusal = self._rebuilder.refusal if is_refused else ""
         changes = self._reconfigurer.problem or self._reconfigurer.start_fault
         slots = "" if self.details().stall else self._slot_problem  # a stall also blocks slot synchronization
-        return self._wal.refusal or self._start_problem or refusal or changes or slots
+        return self._wal.refusal or self._start_problem or refusal or changes or self._login_check.problem or slots
 
     @override
     async def offline(self) -> None:
@@ -612,6 +634,7 @@ class Postgresql(ReplicatedType):
         has_successor = self._is_primary and bool(self.context.moves_to and self._server.settings.backup_options)
         self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()
+        self._login_check.stop()
         await self._backups.stop_primary()
         if not await self._server.stop(archives=not has_successor):
             self.context.log("PostgreSQL was killed, because it did not stop in time", level="warning")
@@ -621,6 +644,7 @@ class Postgresql(ReplicatedType):
         """Kill all processes of the server."""
         self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()
+        self._login_check.stop()
         if self._exit_report is not None:
             self._exit_report.cancel()
         await self._server.kill()
@@ -632,6 +656,7 @@ class Postgresql(ReplicatedType):
         accepts = (
             self._server.running
             and not self._disk_check.fault()
+            and not self._login_check.needs_restart
             and await self._server.accepts_clients(LOOKS_ALIVE_TIMEOUT_S)
         )
         if not accepts:
@@ -661,6 +686,8 @@ class Postgresql(ReplicatedType):
             raise ResourceFailed("PostgreSQL refuses new clients, because somebody has begun to shut it down")
         if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
+        if self._login_check.needs_restart:
+            raise ResourceFailed(self._login_check.problem)
         if fault := await self._server.listen_error():
             raise ResourceFailed(fault)
         try:

@@ -74,6 +74,10 @@ def static_settings_errors(settings: Settings) -> str:
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         if int(size[1]) << _SHIFTS[size[2]] >= memory:
             faults.append(f"shared_buffers is larger than the memory of the node, which has {format_size(memory)}")
+    if not re.fullmatch(r"|(C|POSIX|en)([_.].*)?", given.get("lc_messages", "")):
+        faults.append(
+            "lc_messages must be English, because the cluster reads the messages; for clients, set it with ALTER ROLE"
+        )
     if settings.wal_directory and Path(settings.wal_directory).is_relative_to(settings.data_directory):
         faults.append("wal_directory must be outside of data_directory")
     for option in settings.initdb_options:

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.runtime import file_status
 
-SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18")
+SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18", "19")
 BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
 """The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 

@@ -60,15 +60,16 @@ _OWN_LIBRARIES: Final = ("plpgsql", "libpqwalreceiver")
 """The libraries that a failover needs. After a minor upgrade of the package, a running server may be unable to load
 their new files, so it loads them when it starts."""
 _DEFAULTS: Final = {
-    "log_line_prefix": "",  # the cluster log timestamps each line
     "password_encryption": "scram-sha-256",
     "recovery_init_sync_method": "syncfs",  # after a crash, much faster than one fsync per file
     "wal_keep_size": "1GB",
+}
+_STANDBY_TIMINGS: Final = {
     "wal_receiver_status_interval": "1s",
     "wal_receiver_timeout": "5s",
     "wal_retrieve_retry_interval": "100ms",
-    "wal_sender_timeout": "5s",
 }
+"""A primary does not get these, because there they would govern the subscriptions of its users."""
 _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keepalives_count": "9"}
 """Aborts a copy whose source is unreachable for two minutes. By default, TCP waits two hours."""
 
@@ -86,6 +87,7 @@ class ReplicationConfig(LocalValue, kw_only=True):
     login: ReplicationLogin | None = None
     """The credentials with which the replica connects to `primary`."""
     admits_clients: bool = False
+    is_primary: bool = False
     syncs_slots: bool = False
     """True if the replica has a slot on `primary`, and synchronizes its logical slots."""
     standby_slots: tuple[str, ...] = ()
@@ -114,13 +116,15 @@ def slot_name(node: str) -> str:
 def command_line_settings(settings: Settings, *, syncs_slots: bool) -> dict[str, str]:
     """Return the settings for the server's command line, where ALTER SYSTEM cannot override them."""
     level = {"wal_level": "logical" if settings.logical_replication else "replica"}
-    return FIXED_SETTINGS | level | ({"hot_standby_feedback": "on"} if syncs_slots else {})
+    language = {"lc_messages": "C"}  # Quorate reads the messages; by default, they follow the node's LANG
+    return FIXED_SETTINGS | level | language | ({"hot_standby_feedback": "on"} if syncs_slots else {})
 
 
 def render_postgresql_conf(settings: Settings, directory: str, wal_disk_bytes: int, version: str) -> str:
     """Return the contents of `postgresql.conf`. `directory` is the configuration directory."""
     values = {
         **_DEFAULTS,
+        **({} if "logging_collector" in settings.parameters else {"log_line_prefix": ""}),  # the cluster log has times
         "max_slot_wal_keep_size": f"{min(wal_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a stale slot must not fill the disk
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
         **archive_settings(settings.backup_options, settings.parameters, directory),
@@ -148,6 +152,8 @@ def render_replication_conf(setting: ReplicationConfig, settings: Settings, dire
     values = dict(
         zip(REPLICATION_PARAMETERS, replication_parameter_values(setting, settings, directory, node), strict=True)
     )
+    if not setting.is_primary:
+        values |= _STANDBY_TIMINGS
     if setting.syncs_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
     if setting.standby_slots:
@@ -174,7 +180,7 @@ def render_hba_conf(settings: Settings, auth_method: AuthMethod, *, admits_clien
         f"host replication,all {REPLICATION_ROLE} all reject",  # `all` alone does not include replication
     ]
     if admits_clients:
-        lines += ["local all all peer", "local replication all peer", *settings.access]
+        lines += [*settings.access, "local all all peer", "local replication all peer"]  # the first match decides
     return "\n".join((*lines, ""))
 
 
@@ -228,17 +234,19 @@ def _primary_parameters(primary: Replica, settings: Settings, directory: str) ->
     }
 
 
-def local_conninfo(settings: Settings, directory: str) -> str:
+def local_conninfo(
+    settings: Settings, directory: str, database: str = "postgres", session: Mapping[str, str] = LOCAL_SESSION_SETTINGS
+) -> str:
     """Return the conninfo string for a superuser connection to the local server, over its Unix socket."""
     values = {
         "host": f"{directory}/{SOCKET_DIRECTORY}",
         "port": str(settings.port),
         "user": settings.user,
-        "dbname": "postgres",
+        "dbname": database,
         "requirepeer": settings.user,  # this user could symlink the socket to a server that trusts root
         "password": "none",  # otherwise libpq sends a password from root's .pgpass to any server that requests one
     }
-    return _conninfo(values, LOCAL_SESSION_SETTINGS)
+    return _conninfo(values, session)
 
 
 def _conninfo(values: Mapping[str, str], session: Mapping[str, str]) -> str:

@@ -43,7 +43,8 @@ SESSION_SETTINGS: Final = {
 }
 """The settings of all the resource's sessions, including remote ones. They override defaults that users have set."""
 WAL_RECEIVER_SETTINGS: Final = {
-    name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")
+    **{name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")},
+    "wal_sender_timeout": "5s",  # commits wait this long for a lost standby; subscribers and backup tools need more
 }
 """The settings of the WAL receiver's session. They are few, because it cannot run SQL, and because PostgreSQL
 silently truncates `primary_conninfo` to 1023 bytes."""
@@ -56,3 +57,7 @@ LOCAL_SESSION_SETTINGS: Final = SESSION_SETTINGS | {
     "synchronous_commit": "local",  # these sessions must never wait for another node
 }
 """The settings of local sessions, which have superuser privileges."""
+LOGIN_CHECK_SETTINGS: Final = {
+    name: value for name, value in LOCAL_SESSION_SETTINGS.items() if name != "session_preload_libraries"
+}
+"""The settings of the session that tests if clients can log in. Only a superuser can name these libraries."""

@@ -18,6 +18,7 @@ from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, durat
 
 _AT_ONCE: Final = PropertyApplyMode.AT_ONCE
 """The type itself reloads such a property, or reports it as pending a restart of each replica."""
+DEFAULT_ACCESS: Final = "host all all all scram-sha-256"
 
 MANIFEST: Final = Manifest(
     name="postgresql",
@@ -36,7 +37,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.PLAIN_PATH,
             path_use=PathUse.ROOT_OPENS,
             default=POSTGRESQL_DATA_DIRECTORY,
-            words="directory with the data, on a disk of each node; existing data of PostgreSQL 15 to 18 are used; "
+            words="directory with the data, on a disk of each node; existing data of PostgreSQL 15 to 19 are used; "
             "a change moves no data, so take the group offline and move them on every node",
         ),
         PropertyDefinition(
@@ -74,7 +75,7 @@ MANIFEST: Final = Manifest(
         PropertyDefinition(
             name="access",
             kind=PropertyKind.STRINGS,
-            default=["host all all all scram-sha-256"],
+            default=[DEFAULT_ACCESS],
             words="who may use the database, as lines of pg_hba.conf",
             takes_effect=_AT_ONCE,
         ),

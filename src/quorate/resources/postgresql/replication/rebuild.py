@@ -34,7 +34,9 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 REBUILD_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 PRIMARY_QUERY_TIMEOUT_S: Final = 1.0
-"""The timeout for a query to the primary. It is short so that a pending query cannot delay a failover."""
+"""The timeout for each response of the primary. It is short so that a pending query cannot delay a failover.
+
+A login and its queries take seven round trips or more, which is longer than this between distant sites."""
 MIN_REBUILD_BACKOFF_S: Final = 1.0
 MAX_REBUILD_BACKOFF_S: Final = 300.0
 """The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
@@ -43,6 +45,7 @@ PROGRESS_POLL_INTERVAL_S: Final = 2.0
 CLEAR_DIRECTORIES_SCRIPT: Final = read_script(__file__, "empty")
 CREATE_TABLESPACES_SCRIPT: Final = read_script(__file__, "make-tablespaces")
 REMOVE_FILES_SCRIPT: Final = read_script(__file__, "remove-files")
+SET_MODE_SCRIPT: Final = read_script(__file__, "set-mode")
 CRASH_RECOVERY_SCRIPT: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
 
 
@@ -114,10 +117,9 @@ class Rebuilder:
     ) -> list[Row]:
         rows, settings = list[Row](), settings or self._server.settings
         try:
-            async with asyncio.timeout(timeout_s):
-                with contextlib.closing(await self._connect(primary, settings)) as session:
-                    for statement in statements:
-                        rows += await session.execute(statement)
+            with contextlib.closing(await self._connect(primary, settings, timeout_s)) as session:
+                for statement in statements:
+                    rows += await session.execute(statement)
         except QueryRejected:
             raise
         except (QueryFailed, TimeoutError) as problem:
@@ -125,13 +127,14 @@ class Rebuilder:
             raise QueryFailed(connection_failure(primary.address, settings.port, why, timeout_s=timeout_s)) from None
         return rows
 
-    async def _connect(self, primary: Replica, settings: Settings) -> Session:
+    async def _connect(self, primary: Replica, settings: Settings, timeout_s: float) -> Session:
         """Connect to the primary, trying each set of credentials. If all are rejected, raise the first error."""
         refusals = list[QueryRejected]()
         for login in self._logins.candidates:
             source = remote_conninfo(primary, login, settings, str(self._directories.run), password=login.password)
             try:
-                session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
+                # Clients cannot exhaust such sessions.
+                session = await Session.open(f"{source} replication=database", timeout_s)
             except QueryRejected as refusal:
                 refusals.append(refusal)
             else:
@@ -272,6 +275,7 @@ class Rebuilder:
             watch.cancel()
         if result.exit_code != 0:
             raise ResourceFailed(f"the data of {primary.node} cannot be copied: {result.error}")
+        await self._server.run(*shell_command(SET_MODE_SCRIPT, settings.data_directory))  # else the start says why
 
     async def _poll_progress(self, primary: Replica, detail: str) -> None:
         while True:

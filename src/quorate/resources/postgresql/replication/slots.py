@@ -21,7 +21,7 @@ INACTIVE_SLOT_TIMEOUT_S: Final = 30.0
 _SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
 """`newer` also has the columns that older versions lack."""
 PRIMARY_SLOTS_QUERY: Final = f"""SELECT slot_name, active,
-slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
+slot_type, newer->>'failover' = 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
 """Lists the primary's slots, except the pg_…_sync_… ones that a subscription uses while it copies a table."""
@@ -53,8 +53,11 @@ class SlotManager:
         now_s, problems = unfrozen_time_s(), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
         rows = await self._server.query(PRIMARY_SLOTS_QUERY)
-        self.local_slots = tuple(name for name, _, is_local, is_lost, *_ in rows if is_local == "t" and is_lost != "t")
-        for name, is_active, _, is_lost, held, room in rows:
+        # From version 19, a server without `logical_replication` can have logical slots, too. No standby copies them.
+        copied = {name for name, _, _, fails_over, *_ in rows if fails_over == "t" and self._server.syncs_slots}
+        logical = (name for name, _, kind, _, is_lost, *_ in rows if kind == "logical" and is_lost != "t")
+        self.local_slots = tuple(name for name in logical if name not in copied)
+        for name, is_active, _, _, is_lost, held, room in rows:
             if name.startswith(SLOT_PREFIX):
                 if is_active == "f":
                     since_s = self._unused_since_s[name] = previous.get(name, now_s)
@@ -67,10 +70,6 @@ class SlotManager:
                 problems.append(
                     f"no client uses the slot {name}, which holds {size} of WAL; drop it if it is forgotten"
                 )
-        if local := self.local_slots:
-            can_copy = self._server.syncs_slots
-            remedy = "give them the option failover" if can_copy else "only PostgreSQL 17 and later can keep them"
-            problems.append(f"a move or a failover would lose the logical slots {', '.join(local)}; {remedy}")
         return "; ".join(problems)
 
     async def drop_stale_slots(self) -> None:

@@ -77,7 +77,7 @@ class SyncStandbyManager:
         slots = tuple(map(slot_name, self._names)) if self._server.syncs_slots else ()
         wanted = sync_standby_names(self._standbys(self._names), self._num_sync)
         wanted = wanted if self._num_sync <= len(self._names) else NONEXISTENT_STANDBY_NAME
-        return replace(self._setting.current, sync_standby_names=wanted, standby_slots=slots)
+        return replace(self._setting.current, sync_standby_names=wanted, standby_slots=slots, is_primary=True)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
         return tuple(map(standby_name, nodes))

@@ -114,6 +114,17 @@ class DirectoryManager:
         """Return True if the data directory holds a database, other than this resource's unfinished base backup."""
         return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
+    async def was_served_by_others(self, settings: Settings) -> bool:
+        """Return True if the data were last used, or backed up, by a server that did not belong to this resource."""
+
+        def work() -> bool:
+            options = Path(settings.data_directory, "postmaster.opts")  # the command line of the last start
+            if file_status.exists(options):
+                return os.fsencode(f"{self.run}/") not in read_head(str(options), 16_384)
+            return file_status.exists(options.with_name("backup_label"))
+
+        return await self._run(work)
+
     def _has_own_marker(self, settings: Settings) -> bool:
         return file_status.exists(_marker_path(settings)) and _read_marker(settings)[0] in {self._id, ""}
 

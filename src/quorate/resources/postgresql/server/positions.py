@@ -13,14 +13,18 @@ from quorate.model.base import LocalValue
 from quorate.resources.postgresql.server.session import Row
 from quorate.sdk.replicated_type import ReplicaPosition
 
-WAL_STATUS_QUERY: Final = """SELECT pg_is_in_recovery(),
+READER_BLOCKS_REPLAY: Final = (
+    "(wait_event_type = 'Lock' OR wait_event IN ('BufferPin', 'BufferCleanup') OR wait_event LIKE 'RecoveryConflict%')"
+)
+"""The condition for the startup process in `pg_stat_activity`. PostgreSQL 19 has renamed BufferPin."""
+WAL_STATUS_QUERY: Final = f"""SELECT pg_is_in_recovery(),
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END - '0/0',
 CASE WHEN pg_is_in_recovery() THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END - '0/0',
 EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event = 'RecoveryRetrieveRetryInterval'),
 (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming'),
 (SELECT CASE WHEN wait_event = 'RecoveryWalStream' THEN 'idle' WHEN wait_event = 'RecoveryPause' THEN 'paused'
-    WHEN wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%' THEN 'blocked' END
- FROM pg_stat_activity WHERE backend_type = 'startup')"""
+    WHEN {READER_BLOCKS_REPLAY} THEN 'blocked' END
+ FROM pg_stat_activity WHERE backend_type = 'startup')"""  # noqa: S608 - all words are our own
 STANDBY_IDENTITY_QUERY: Final = "IDENTIFY_SYSTEM"
 PRIMARY_IDENTITY_QUERY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
@@ -38,8 +42,6 @@ HOT_STANDBY_LIMIT_SETTINGS: Final = {
 _PAGE_BYTES: Final = 8192
 _PAGE_HEADER_BYTES: Final = 24
 _SEGMENT_HEADER_BYTES: Final = 40
-_LAST_RECORD_BYTES: Final = 120
-"""The size of the shutdown checkpoint record in PostgreSQL 15 to 18."""
 
 
 class WalStatus(LocalValue, kw_only=True):
@@ -96,6 +98,8 @@ class ControlData(LocalValue, kw_only=True):
     has_checkpoint: bool
     """False if the server has not written a checkpoint on this timeline yet."""
     was_standby: bool
+    is_in_last_checkpoint: bool
+    """True while a primary writes its shutdown checkpoint."""
     is_shut_down: bool
     """True if the server has completed its shutdown checkpoint, as a primary or as a standby."""
     is_clean_primary: bool
@@ -117,15 +121,17 @@ def parse_control_data(output: str) -> ControlData:
     state = values["Database cluster state"]
     checkpoint = int(values["Latest checkpoint's TimeLineID"])
     newest = int(values["Min recovery ending loc's timeline"])
+    size = 128 if int(values["pg_control version number"]) >= 1900 else 120  # of a checkpoint; PostgreSQL 19 has more
     return ControlData(
         system_id=values["Database system identifier"],
         generation=max(checkpoint, newest),
         has_checkpoint=checkpoint >= newest,
         was_standby="recovery" in state and state != "in crash recovery",
         limits={name: int(values[label]) for name, label in HOT_STANDBY_LIMIT_SETTINGS.items()},
+        is_in_last_checkpoint=state == "shutting down",
         is_shut_down=state.startswith("shut down"),
         is_clean_primary=state == "shut down",
-        end=_end_of_last_record(parse_lsn(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
+        end=_end_of_record(parse_lsn(values["Latest checkpoint location"]), size, int(values["Bytes per WAL segment"])),
     )
 
 
@@ -140,8 +146,8 @@ def format_lsn(lsn: int) -> str:
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
-def _end_of_last_record(begin: int, segment_bytes: int) -> int:
-    end, page_end = begin + _LAST_RECORD_BYTES, begin - begin % _PAGE_BYTES + _PAGE_BYTES
+def _end_of_record(begin: int, size: int, segment_bytes: int) -> int:
+    end, page_end = begin + size, begin - begin % _PAGE_BYTES + _PAGE_BYTES
     if end <= page_end:
         return end
     return end + (_PAGE_HEADER_BYTES if page_end % segment_bytes else _SEGMENT_HEADER_BYTES)

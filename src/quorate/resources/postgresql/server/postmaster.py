@@ -19,11 +19,12 @@ from typing import Final, Literal
 from quorate.resources.existing_data import require_no_unmanaged_server
 from quorate.resources.postgresql.config.configuration import (
     MAIN_CONF,
+    REPLICATION_ROLE,
     SOCKET_DIRECTORY,
     command_line_settings,
     local_conninfo,
 )
-from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.config.managed_settings import LOGIN_CHECK_SETTINGS, MANAGED_SETTINGS
 from quorate.resources.postgresql.config.manifest import Settings
 from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_tls_settings
 from quorate.resources.postgresql.server.positions import HOT_STANDBY_LIMIT_SETTINGS, ControlData, parse_control_data
@@ -66,6 +67,10 @@ KILL_PREAUTH_BACKENDS_SCRIPT: Final = read_script(__file__, "end-silent-clients"
 PREAUTH_BACKEND_GRACE_S: Final = 0.5
 KILL_ARCHIVER_SCRIPT: Final = read_script(__file__, "end-archiver")
 ARCHIVER_GRACE_S: Final = 2.0
+KILL_WAL_SENDERS_SCRIPT: Final = read_script(__file__, "end-wal-senders", ROLE=REPLICATION_ROLE)
+WAL_SENDER_GRACE_S: Final = 1.0
+"""How long a stop waits for a subscriber or a backup tool. It gets the rest when it connects again."""
+START_MESSAGES_SCRIPT: Final = read_script(__file__, "start-messages")
 STARTUP_SLEEPS_SCRIPT: Final = read_script(__file__, "startup-sleeps")
 MERGE_CA_FILES_SCRIPT: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS_SCRIPT: Final = read_script(__file__, "read-settings")
@@ -91,6 +96,7 @@ SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
 """The SSLRequest message. A new backend responds to it before it reads anything from disk."""
 _LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): +(?!the database system is )")
 """Matches a message with which a process exits, but not one that only rejects a client."""
+_LOCKED_OUT: Final = re.compile(r"FATAL: ((role|database) .*|permission denied .*)")
 _WRONG_SETTING: Final = re.compile(r"\bLOG: .*(parameter|syntax error)")
 _ADDITION: Final = re.compile(r"\b(DETAIL|HINT): ")
 
@@ -253,7 +259,7 @@ class Server:
         return any(needed[name] > value for name, value in self._limits.items())
 
     async def wait_until_ready(self) -> None:
-        """Wait until the server answers queries. Raise ResourceFailed if it exits instead."""
+        """Wait until the server answers queries. Raise ResourceFailed if it exits, or never will."""
         interval_s = MIN_READY_POLL_INTERVAL_S
         while True:
             try:
@@ -262,6 +268,9 @@ class Server:
                 if not self._runs:
                     reason = await self.startup_error()
                     raise ResourceFailed(f"PostgreSQL exited during its start: {reason}") from problem
+                if found := _LOCKED_OUT.search(str(problem)):
+                    needs = f"the superuser {self.settings.user} and the database postgres"
+                    raise ResourceFailed(f"the cluster logs in with {needs}, but {found[1]}") from problem
                 await asyncio.sleep(interval_s)
                 interval_s = min(interval_s * 1.2, MAX_READY_POLL_INTERVAL_S)
             else:
@@ -269,14 +278,18 @@ class Server:
 
     async def startup_error(self) -> str:
         """Return the error with which the server exited during startup, or a pointer to the cluster log."""
-        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_LOG_FILE))
+        messages = await self._start_messages(100)
         await self.kill()
-        return self._start_fault or _parse_fatal(result.output) or "its messages are in the cluster log"
+        return self._start_fault or _parse_fatal(messages) or "its messages are in the cluster log"
 
     async def is_missing_wal(self) -> bool:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
-        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_LOG_FILE))
-        return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
+        messages = await self._start_messages(40)
+        return messages.count("has already been removed") >= 10  # a few are normal at a timeline switch
+
+    async def _start_messages(self, lines: int) -> str:
+        arguments = (self.settings.data_directory, str(self._directory / START_LOG_FILE), str(lines))
+        return (await self.run(*shell_command(START_MESSAGES_SCRIPT, *arguments))).output
 
     async def waits_for_wal(self) -> bool:
         """Return True if a standby is not replaying WAL at this moment. This needs no connection."""
@@ -315,6 +328,10 @@ class Server:
             if not kind:
                 await session.execute(NO_TRANSACTION_TIMEOUT_SQL)
         return session
+
+    async def log_in(self, database: str) -> Session:
+        """Open a new connection that loads the same libraries as that of a client. May raise QueryFailed."""
+        return await Session.open(local_conninfo(self.settings, str(self._directory), database, LOGIN_CHECK_SETTINGS))
 
     async def _open_session(self, source: str) -> Session:
         """Open a connection with the conninfo string `source`. Raise QueryFailed if this server is not running."""
@@ -391,7 +408,7 @@ class Server:
     async def _wait_for_exit(self, *, archives: bool) -> None:
         if not archives:
             await self._end_archiver()
-        waited_s = 0.0
+        waited_s, previous, logged = 0.0, False, set[str]()
         while not self._ended.is_set():
             try:
                 async with asyncio.timeout(PREAUTH_BACKEND_GRACE_S):
@@ -399,10 +416,22 @@ class Server:
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
                     await self.run(*shell_command(KILL_PREAUTH_BACKENDS_SCRIPT, f"{self._socket}.lock", self.binary))
-                    if waited_s >= ARCHIVER_GRACE_S:
+                    control = await self.control_data()
+                    # The server waits for others before its last checkpoint, and again after it.
+                    waited_s = PREAUTH_BACKEND_GRACE_S + (waited_s if control.is_shut_down == previous else 0.0)
+                    previous = control.is_shut_down
+                    if waited_s >= WAL_SENDER_GRACE_S and not control.is_in_last_checkpoint:
+                        await self._end_wal_senders(logged)
+                    if control.is_shut_down and waited_s > ARCHIVER_GRACE_S:
                         await self._end_archiver()
-                    elif (await self.control_data()).is_shut_down:
-                        waited_s += PREAUTH_BACKEND_GRACE_S
+
+    async def _end_wal_senders(self, logged: set[str]) -> None:
+        result = await self.run(*shell_command(KILL_WAL_SENDERS_SCRIPT, self.settings.data_directory))
+        for client in {line.strip() for line in result.output.splitlines()} - logged:
+            logged.add(client)
+            self._context.log(
+                f"disconnecting a replication client, so that the server can stop: {client}", level="warning"
+            )
 
     async def _end_archiver(self) -> None:
         with contextlib.suppress(HoldRefused, ResourceFailed):

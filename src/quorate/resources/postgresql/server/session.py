@@ -7,6 +7,7 @@ closed, because the result could still arrive.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import importlib
 import re
@@ -44,20 +45,23 @@ def _load_psycopg() -> None:
 class Session:
     """One connection to a server. It executes one query at a time."""
 
-    def __init__(self, connection: PGconn) -> None:
+    def __init__(self, connection: PGconn, timeout_s: float | None) -> None:
         self.warnings = list[str]()
         """The server's warnings, newest last."""
-        self._connection = connection
+        self._connection, self._timeout_s = connection, timeout_s
         connection.notice_handler = self._on_warning
 
     @classmethod
-    async def open(cls, conninfo: str) -> Session:
-        """Connect to the server in the conninfo string `conninfo`. May raise QueryFailed."""
+    async def open(cls, conninfo: str, timeout_s: float | None = None) -> Session:
+        """Connect to the server in the conninfo string `conninfo`. May raise QueryFailed.
+
+        The connection raises TimeoutError whenever the server is silent for `timeout_s`.
+        """
         if not _load_psycopg.cache_info().currsize:
             await in_thread(_load_psycopg)
         from psycopg import pq
 
-        session = cls(pq.PGconn.connect_start(conninfo.encode()))
+        session = cls(pq.PGconn.connect_start(conninfo.encode()), timeout_s)
         connection = session._connection
         try:
             while (progress := connection.connect_poll()) in {pq.PollingStatus.READING, pq.PollingStatus.WRITING}:
@@ -76,9 +80,18 @@ class Session:
     @property
     def is_open(self) -> bool:
         """Return False if either side has closed the connection."""
+        from psycopg import Error, pq
+
+        with contextlib.suppress(Error):
+            for _ in range(2 if self._is_idle else 0):  # the last message of the server, and the end of the stream
+                self._connection.consume_input()
+        return self._connection.status == pq.ConnStatus.OK
+
+    @property
+    def _is_idle(self) -> bool:
         from psycopg import pq
 
-        return self._connection.status == pq.ConnStatus.OK
+        return self._connection.transaction_status == pq.TransactionStatus.IDLE
 
     async def execute(self, statement: str) -> list[Row]:
         """Execute a statement, and return its rows. May raise QueryFailed."""
@@ -131,7 +144,8 @@ class Session:
         add, remove = (loop.add_writer, loop.remove_writer) if to_write else (loop.add_reader, loop.remove_reader)
         add(socket, ready.set)
         try:
-            await ready.wait()
+            async with asyncio.timeout(self._timeout_s):
+                await ready.wait()
         finally:
             remove(socket)
 

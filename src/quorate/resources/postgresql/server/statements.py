@@ -10,6 +10,7 @@ from quorate.resources.postgresql.config.configuration import (
     REPLICATION_ROLE,
 )
 from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.server.positions import READER_BLOCKS_REPLAY
 
 SYNC_WAIT_WARNING: Final = "canceling wait for synchronous replication"
 """Part of the warning that proves that a commit has waited for a synchronous standby."""
@@ -69,11 +70,11 @@ RAISE 'sessions of clients do not end';
 END $$"""
 """Terminates the sessions of read-only clients, which would otherwise become sessions of the new primary."""
 
-_UNBLOCK_REPLAY: Final = """PERFORM pg_stat_clear_snapshot();
+_UNBLOCK_REPLAY: Final = f"""PERFORM pg_stat_clear_snapshot();
 PERFORM pg_wal_replay_resume() WHERE pg_is_in_recovery();
 PERFORM pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type = 'client backend'
 AND pid <> pg_backend_pid() AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
-    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%'));"""
+    AND {READER_BLOCKS_REPLAY});"""
 UNBLOCK_REPLAY_SQL: Final = f"DO $$ BEGIN {_UNBLOCK_REPLAY} END $$"
 """Lets a standby replay the rest of its WAL: resumes replay, and terminates all clients if one of them blocks it."""
 
@@ -91,12 +92,19 @@ END $$"""
 def create_replication_role_sql(generation: int) -> str:
     """Return the SQL that creates the replication role, with the privileges to copy data and read WAL state.
 
+    A role that exists gets back what it lacks, for example after an audit or a restore of `pg_dumpall --roles-only`.
     Run it with `synchronous_commit = local`, because no standby can connect before the role exists.
     """
     return f"""DO $$ BEGIN
 IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}') THEN
-    CREATE ROLE {REPLICATION_ROLE} LOGIN REPLICATION;
+    CREATE ROLE {REPLICATION_ROLE};
     {record_archived_timeline_sql(generation)};
+END IF;
+IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}' AND rolcanlogin AND rolreplication
+    AND coalesce(rolvaliduntil, 'infinity') = 'infinity' AND pg_has_role(oid, 'pg_checkpoint', 'USAGE')
+    AND has_database_privilege(oid, 'postgres', 'CONNECT') AND has_language_privilege(oid, 'plpgsql', 'USAGE')
+    AND has_function_privilege(oid, 'pg_ls_waldir()', 'EXECUTE')) THEN
+    ALTER ROLE {REPLICATION_ROLE} LOGIN REPLICATION INHERIT VALID UNTIL 'infinity';
     GRANT pg_checkpoint TO {REPLICATION_ROLE};
     GRANT CONNECT ON DATABASE postgres TO {REPLICATION_ROLE};
     GRANT USAGE ON LANGUAGE plpgsql TO {REPLICATION_ROLE};
@@ -107,7 +115,7 @@ IF NOT pg_has_role('{REPLICATION_ROLE}', to_regrole('pg_use_reserved_connections
 -- version 15 has no such role
     GRANT pg_use_reserved_connections TO {REPLICATION_ROLE};
 END IF;
-END $$"""
+END $$"""  # noqa: S608 - all words are our own
 
 
 SCRAM_VERIFIER_QUERY: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}'"  # noqa: S608 - our own words
