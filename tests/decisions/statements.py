@@ -396,6 +396,7 @@ CLAIMS: Final[dict[str, Callable[..., object]]] = {
     ),
     # replicas
     r"the replica of resource \S+ on (?:node )?{N} has a problem": lambda t, n: t.times("replica fails", n),
+    r"{N} is not ready for the group: its replica has a problem": lambda t, n: t.times("replica fails", n),
     r"the replica of resource \S+ on {N} is not in sync|^  {N}  +incomplete$": lambda t, *ns: (
         not t.times("copied", "".join(ns))
     ),

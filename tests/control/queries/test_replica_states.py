@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import pytest
 from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.forecast import forecast_failures, preview_node_loss
+from quorate.control.queries.readiness import show_readiness
 from quorate.control.queries.status import cluster_status
 from quorate.core.drills import drill_violations
 from quorate.core.explain.replicas import catching_up_nodes, describe_replicas
 from quorate.model import keys
 from quorate.model.cluster.drills import Drill
 from quorate.model.cluster.membership import MemberRecord
-from quorate.model.resources.replication import Lag
+from quorate.model.resources.replication import Lag, ReplicaDetails
 from quorate.output.cluster_summary import availability_indicator
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
@@ -43,7 +45,28 @@ async def test_large_lag_is_a_warning_unless_a_stall_or_a_lost_node_explains_it(
     assert shown(world) == [("stalled", FAR, "it is paused"), ("complete", Lag(size_bytes=5), "")]
     assert problems(world).keys() == {"replica_stalled"}
     await world.put((keys.member_key(2), MemberRecord(node=2, state="down", incarnation="2.a")))
-    assert not problems(world)
+    assert (problems(world), shown(world)[0]) == ({}, ("node_down", None, ""))
+
+
+async def test_status_calls_the_primary_by_its_name_and_has_a_remedy_for_its_slots(world: NodeInMemory) -> None:
+    database = await DatabaseGroup(world).start()
+    await database.reports(1, problem="it is tired")
+    await database.details(1, local_slots=("shop",))
+    assert problems(world) == {
+        "replica_fails": "the primary of resource server on node1 has a problem: it is tired",
+        "failover_drops_slots": "a failover of group db would drop the logical slots shop",
+    }
+
+
+@pytest.mark.parametrize("fault", [{"problem": "it lacks a locale"}, {"details": ReplicaDetails(backup_problem="no")}])
+async def test_failover_avoids_a_replica_with_a_known_fault(world: NodeInMemory, fault: dict[str, object]) -> None:
+    database = await DatabaseGroup(world).start()
+    for node in (1, 2, 3):
+        await database.reports(node, position=(1, 9), highest=(1, 9), **(fault if node < 3 else {}))
+    assert "moves from node1 to node3" in "\n".join(plain_lines(to_page(preview_node_loss(world, "node1"))))
+    assert [one.node for one in show_readiness(world, "db").nodes if one.state == "not_ready"] == ["node2"]
+    await database.reports(3, **fault)
+    assert "moves from node1 to node2" in "\n".join(plain_lines(to_page(preview_node_loss(world, "node1"))))
 
 
 async def test_replica_has_no_lag_and_no_stall_while_no_primary_runs(world: NodeInMemory) -> None:

@@ -11,6 +11,7 @@ from quorate.control.local_time import format_time_suffix
 from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.readiness import could_own, current_result, node_readiness, status_on_node
+from quorate.core.placement.replicas import standby_fault
 from quorate.core.readiness.drift import Difference, describe_difference, group_drift
 from quorate.core.readiness.past_failures import past_failures
 from quorate.core.view.cluster_view import ClusterView
@@ -68,10 +69,15 @@ def _node_view(view: ClusterView, group: str, node: int, *, with_output: bool) -
         what = "the group does not work on this node now; `quorate explain` says why"
         findings.append(FindingView(resource=down.name, code="not_working", result="not_checked", what=what))
         is_known = False
+    faults = [
+        FindingView(resource=spec.name, code="standby_fault", result="failed", what=f"{what}; see `quorate status`")
+        for spec in members
+        if (what := standby_fault(view, spec, node))
+    ]
     return NodeReadinessView(
         node=node_name(view, node),
-        state="not_ready" if found.is_unready else "ready" if is_known else "unknown",
-        findings=tuple(findings),
+        state="not_ready" if found.is_unready or faults else "ready" if is_known else "unknown",
+        findings=(*faults, *findings),
     )
 
 

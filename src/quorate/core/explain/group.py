@@ -26,7 +26,7 @@ from quorate.core.explain.remedies import (
     steps_to_restore_coordinator,
 )
 from quorate.core.explain.replica_remedies import initial_data_remedies, missing_replica_remedies
-from quorate.core.explain.replicas import failing_replicas
+from quorate.core.explain.replicas import failing_replicas, replica_noun
 from quorate.core.explain.resource import describe_next_restart, describe_offline_dependencies
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
@@ -419,9 +419,9 @@ def _explain_replicas(
             remedies += waiting.steps
         for node, problem in failing_replicas(view, spec):
             if of_owner == (assignment is not None and node == assignment.owner):
-                name = node_name(view, node)
-                sentences.append(f"the replica of resource {spec.name} on {name} has a problem: {problem}")
-                remedies.append("correct the problem of the replica; its node checks again every second")
+                name, role = node_name(view, node), replica_noun(view, spec, node)
+                sentences.append(f"the {role} of resource {spec.name} on {name} has a problem: {problem}")
+                remedies.append(f"correct the problem of the {role}; its node checks again every second")
 
 
 def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:

@@ -78,7 +78,7 @@ def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription |
         return ReplicaDescription(
             node=name,
             role="stalled" if node in stalls and role not in {"incomplete", "diverged"} else role,
-            lag=lags.get(name) if role not in {"primary", "incomplete", "diverged"} else None,
+            lag=lags.get(name) if role not in {"primary", "incomplete", "diverged", "node_down"} else None,
             detail=DIVERGED_NOTE if role == "diverged" else stalls.get(node, details.progress),
             pending=details.pending,
         )
@@ -99,6 +99,13 @@ def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     statuses, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
     problems = ((node, status.problem or stalls.get(node, "")) for node, status in statuses)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
+
+
+def replica_noun(view: ClusterView, spec: ResourceSpec, node: int) -> str:
+    """Return what messages call the server on `node`: `primary` or `replica`."""
+    return (
+        "primary" if is_primary_running(view, spec) and view.assignments[spec.group].record.owner == node else "replica"
+    )
 
 
 def diverged_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:

@@ -14,7 +14,7 @@ from quorate.core.eligibility.checks import node_check_obstacle, node_check_pena
 from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
 from quorate.core.placement.readers import is_upstream_primary_node, needs_local_read_replica
 from quorate.core.placement.readiness import may_have_unready_nodes, unready_reason
-from quorate.core.placement.replicas import is_stalled
+from quorate.core.placement.replicas import is_stalled, standby_fault
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.occupancy import ANTI_AFFINITY, SPREAD
 from quorate.model.base import LocalValue
@@ -47,14 +47,17 @@ def ranking_rules(
     placement_state: PlacementState, group: GroupSpec, nodes: list[int], mode: PlacementMode, owner: int
 ) -> list[RankingRule]:
     """Return the rules that sort the nodes for `group`, in the order in which they are compared."""
+    replicated = [spec for spec in placement_state.view.resources_of.get(group.id, {}).values() if spec.is_replicated]
     found = [
         RankingRule([is_stalled(placement_state.view, spec, node) for node in nodes], partial(_stalled, spec.name))
-        for spec in placement_state.view.resources_of.get(group.id, {}).values()
-        if spec.is_replicated
+        for spec in replicated
     ]
     if may_have_unready_nodes(placement_state.view):
         unready = {node: unready_reason(placement_state.view, group.id, node) for node in nodes}
         found.append(RankingRule([unready[node] is not None for node in nodes], partial(_readiness, unready)))
+    for spec in replicated:
+        faults = {node: standby_fault(placement_state.view, spec, node) for node in nodes}
+        found.append(RankingRule([bool(faults[node]) for node in nodes], partial(_standby_fault, faults)))
     if group.needs_checks:
         ranks_by_checks = [node_check_penalty(placement_state.view, group, node) for node in nodes]
         found.append(
@@ -149,6 +152,10 @@ def _stalled(resource: str, node: int, number: int) -> Reason:
 def _readiness(unready: Mapping[int, Reason | None], node: int, number: int) -> Reason:
     del number
     return unready[node] or Reason(code="others_not_ready", node=node)
+
+
+def _standby_fault(faults: Mapping[int, str], node: int, number: int) -> Reason:
+    return Reason(code="not_ready" if number else "others_not_ready", node=node, detail=faults[node])
 
 
 def _reachable(node: int, number: int) -> Reason:

@@ -85,6 +85,19 @@ def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return bool(status.record.details.stall or (status.record.problem and not known.record.relies_on(node)))
 
 
+def standby_fault(view: ClusterView, spec: ResourceSpec, node: int) -> str:
+    """Return why the standby on `node` would be a worse primary than one without a fault, or "".
+
+    The status has the details, which can quote programs. A primary has no such fault, so that it stays where it is.
+    """
+    known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+    if known is None or status is None or any(one.primary == node for one in known.record.durability[-1:]):
+        return ""
+    if status.record.details.backup_problem:
+        return "it cannot use the backup repository"
+    return "its replica has a problem" if status.record.problem else ""
+
+
 def healthy_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the live nodes whose replica is in sync, not stalled, and not about to restart or be rebuilt."""
     known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
