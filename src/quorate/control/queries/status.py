@@ -65,8 +65,10 @@ from quorate.core.explain.replicas import (
     diverged_nodes,
     failing_replicas,
     lagging_replicas,
+    replica_noun,
     stalled_replicas,
 )
+from quorate.core.failover.local_slots import local_slots_reason
 from quorate.core.failover.maintenance import is_keep_running_maintenance
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.housekeeping.backup_schedule import backup_status_problems
@@ -281,7 +283,10 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
             if number in stalled:
                 found.append(warning("replica_stalled", where=where, resource=name, group=group, node=node, why=why))
             else:
-                found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
+                role = replica_noun(view, spec, number)
+                found.append(warning("replica_fails", where=where, role=role, resource=name, node=node, why=why))
+        if (slots := local_slots_reason(view, spec.group)) is not None:
+            found.append(warning("failover_drops_slots", where=where, group=group, slots=slots.subject))
         for text, names in backup_problems(view, spec.group).items():
             why = substitute_group_name(text, group)
             found.append(warning("database_backup_problem", where=where, group=group, nodes=join_names(names), why=why))

@@ -221,10 +221,16 @@ PROBLEMS: Final[Messages] = {
         "explain group {group!q}",
     ),
     "replica_fails": Message(
-        "the replica of resource {resource} on {node!n} has a problem: {why}",
-        cause="The node cannot create the data, copy them, follow the primary or say what it has. Or a setting of the "
-        "database lets the primary lose changes.",
+        "the {role} of resource {resource} on {node!n} has a problem: {why}",
+        cause="The node cannot create the data, copy them, follow the primary or say what it has. Or clients cannot "
+        "log in, or a setting of the database lets the primary lose changes.",
         remedy="correct the cause; the node checks again every second",
+    ),
+    "failover_drops_slots": Message(
+        "a failover of group {group} would drop the logical slots {slots}",
+        cause="Only the primary has these slots. Their subscribers would have to copy their tables again.",
+        remedy="from PostgreSQL 17, set logical_replication=true and give the slots the option failover; older "
+        "versions cannot keep a slot, so upgrade them; drop a slot that nobody uses",
     ),
     "database_backup_problem": Message(
         "the backups of group {group} have a problem on {nodes}: {why}",

@@ -41,6 +41,7 @@ GROUP_PAGE_WARNING_CODES: Final = frozenset(
             "replica_stalled",
             "replica_diverged",
             "replica_lags",
+            "failover_drops_slots",
             "restart_pending",
             "database_backup_problem",
         ),
