@@ -7,7 +7,7 @@ from simulator.options import Options
 from simulator.recovery.site import Site
 from simulator.scenarios.scripts import isolate
 
-from quorate.core.fencing.watchdog_promise import WatchdogPromise
+from quorate.core.authority.watchdog_promise import WatchdogPromise
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.model import keys
 from quorate.model.base import replace

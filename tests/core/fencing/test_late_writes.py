@@ -8,7 +8,7 @@ from quorate.core.fencing.required_proof import groups_needing_fencing, required
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.membership import MemberRecord, WatchdogStatus
-from quorate.model.cluster.versions import SoftwareInfo
+from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO, SoftwareInfo
 from quorate.model.resources.local_state import LocalState
 from quorate.model.resources.workload import ResourceFlags
 
@@ -49,7 +49,7 @@ def running(resources, reserved="", *, is_virtual=True):
     for name, spec in resources.items():
         cluster.resource(name, **spec)
     for node in (1, 2, 3):
-        cluster.put(keys.node_status_key(node, "software"), SoftwareInfo(is_virtual=is_virtual))
+        cluster.put(keys.node_status_key(node, "software"), replace(LOCAL_SOFTWARE_INFO, is_virtual=is_virtual))
         cluster.put(keys.node_status_key(node, "watchdog"), WatchdogStatus(incarnation=f"{node}.a", device="softdog"))
     cluster.assigned(3)
     cluster.status()
@@ -101,7 +101,7 @@ def test_writer_to_a_network_mount_of_the_machine_needs_more_than_the_lease():
     assert not codes(cluster)
     assert not fails_over(cluster, "lease_over")
     assert fails_over(cluster, "watchdog")
-    cluster.put(keys.node_status_key(3, "software"), SoftwareInfo(is_virtual=True))
+    cluster.put(keys.node_status_key(3, "software"), replace(LOCAL_SOFTWARE_INFO, is_virtual=True))
     assert not fails_over(cluster, "watchdog")
     assert codes(cluster) == ["required_proof_missing", "disk_needs_fencing", "mount_requires_proof"]
     cluster.resource("r", disposable_paths=("/mnt/nfs",), **PROGRAM)
@@ -115,3 +115,10 @@ def test_warning_says_why_nodes_have_no_watchdog():
         cluster.put(keys.node_status_key(node, "watchdog"), status)
     (problem,) = pending_fencing_problems(cluster.view)
     assert problem.what.endswith("On node n1 and node n2, none can be armed: it runs in a container")
+
+
+def test_device_does_not_count_while_an_older_node_keeps_it_from_being_armed():
+    cluster = running({"r": DISK}, is_virtual=False)
+    cluster.put(keys.node_status_key(1, "software"), SoftwareInfo(release=5))
+    (problem,) = pending_fencing_problems(cluster.view)
+    assert problem.what.endswith("not all nodes are upgraded yet")

@@ -4,8 +4,8 @@ import math
 
 from in_memory.small_views import Cluster
 
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.fencing.watchdog_demand import MAX_STOP_S, WatchdogDemand
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
 from quorate.model import keys
 from quorate.model.cluster.membership import WatchdogStatus
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO, SoftwareInfo

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from simulator.fault_effects import Troubles
 from simulator.local_socket import Pipe
 from simulator.machine import Machine

@@ -22,7 +22,7 @@ from quorate.core.authority.step_context import (
     UnknownOutcome,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.cluster.versions import LOCAL_SOFTWARE_INFO

@@ -21,7 +21,7 @@ from quorate.core.authority.messages import (
     SuspendLimits,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
-from quorate.core.fencing.watchdog_promise import WatchdogCondition, WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogCondition, WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.wire.sentinel_channel import (

@@ -11,7 +11,7 @@ from fakes.kernel_files import KernelFiles
 from quorate.core.authority.lease import Lease
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState
 from quorate.core.authority.timings import PROFILES
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.watchdog import SEARCH_INTERVAL_S, WatchdogFeeder
 

@@ -9,6 +9,8 @@ If the coordinator changes, the new one restarts the timer.
 
 from __future__ import annotations
 
+from typing import Final
+
 from quorate.core.authority.timings import MAX_CLOCK_DRIFT
 from quorate.core.fencing.required_proof import fencing_shortfall, groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
@@ -16,7 +18,17 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, KeyUnchanged, Put
 
+ON_DEMAND_RELEASE: Final = 6
 Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
+
+
+def arms_on_demand(view: ClusterView) -> bool:
+    """Return False while an older node is up. As coordinator, it would trust the watchdog of a virtual node too far."""
+    if view.cluster is not None and view.cluster.record.functional_level >= ON_DEMAND_RELEASE:
+        return True
+    return all(
+        view.software[node].record.release >= ON_DEMAND_RELEASE for node in view.authority.up().keys() & view.software
+    )
 
 
 def has_watchdog(view: ClusterView, node: int) -> bool:
@@ -24,12 +36,14 @@ def has_watchdog(view: ClusterView, node: int) -> bool:
     known, member = view.watchdogs.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return False
-    return known.record.timeout_s > 0.0 or bool(known.record.device)
+    return known.record.timeout_s > 0.0 or (bool(known.record.device) and arms_on_demand(view))
 
 
 def watchdog_problem(view: ClusterView, node: int) -> str:
     """Return why a node can arm no watchdog; "" if it can, or has not said why."""
     known = view.watchdogs.get(node)
+    if known is not None and known.record.device and not arms_on_demand(view):
+        return "not all nodes are upgraded yet"
     return known.record.problem if known is not None else ""
 
 

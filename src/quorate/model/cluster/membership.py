@@ -132,7 +132,7 @@ class NodeFailureHistory(Value, frozen=True, kw_only=True):
 
 
 class WatchdogStatus(Value, frozen=True, kw_only=True):
-    """A node's report about its watchdog. It is valid until the node restarts (`core.fencing.watchdog_promise`)."""
+    """A node's report about its watchdog. It is valid until the node restarts (`core.authority.watchdog_promise`)."""
 
     incarnation: str
     timeout_s: float = 0.0

@@ -12,7 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.forced_epoch import was_quorum_forced_since
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SuspendLimits
 from quorate.core.authority.step_context import ResponseOutcome, RuleLogEntry
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext

@@ -1,7 +1,7 @@
 """Arm the watchdog while a group needs it, feed it while the node is safe, and disarm it afterwards.
 
 The node is safe if its lease is valid, or if all its resources are frozen or terminated. The watchdog resets the
-machine if the node stays unsafe for longer than it has promised (`core.fencing.watchdog_promise`), or if the sentinel
+machine if the node stays unsafe for longer than it has promised (`core.authority.watchdog_promise`), or if the sentinel
 hangs. A device that node.toml names is armed with the first lease instead, and stays armed.
 
 Nothing is armed before the node has joined. That prevents a reboot loop, because the cluster does not admit a node that
@@ -23,7 +23,7 @@ from quorate.adapters.kernel.own_kernel import OwnKernel, SharedKernel, find_own
 from quorate.adapters.kernel.watchdog import Watchdog, WatchdogUnusable, open_watchdog
 from quorate.adapters.kernel.watchdog_search import SOFTDOG, find_watchdogs, start_loading_softdog
 from quorate.core.authority.lease import Lease
-from quorate.core.fencing.watchdog_promise import WatchdogCondition, WatchdogOrder, WatchdogPromise
+from quorate.core.authority.watchdog_promise import WatchdogCondition, WatchdogOrder, WatchdogPromise
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 
@@ -153,8 +153,8 @@ class WatchdogFeeder:
         has_loaded, self._search_at = now < self._search_at, now + SEARCH_INTERVAL_S
         try:
             found = {self._named: ""} if self._named else find_watchdogs(self._kernel, has_module=self._has_module)
-        except (OSError, SharedKernel) as problem:
-            found = {SOFTDOG: f"the search has failed: {problem}"}
+        except (OSError, SharedKernel) as failure:
+            found = {SOFTDOG: f"the search has failed: {failure}"}
         self._has_module |= found.get(SOFTDOG) == ""
         for name in (name for name, fault in found.items() if not fault and self._promise.must_be_armed):
             if name == SOFTDOG and not has_loaded:

@@ -12,7 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import SentinelReport
 from quorate.core.authority.step_context import CommitRequest
-from quorate.core.fencing.watchdog_promise import WatchdogCondition
+from quorate.core.authority.watchdog_promise import WatchdogCondition
 from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SuspendLimits
 from quorate.core.authority.step_context import Request, RuleLogEntry
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.group_run import Command
 from quorate.core.replication.adoption import MakeDataAuthoritative
 from quorate.core.replication.durability import ApplySyncSetting
