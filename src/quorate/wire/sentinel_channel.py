@@ -23,7 +23,7 @@ from quorate.core.authority.messages import (
     SuspendLimits,
 )
 from quorate.core.authority.timings import Timings
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.network.paths import PathState
 from quorate.model.base import DECODING_ERRORS, prepare_for_decoding
 from quorate.model.quorum.member_log import RaftLogPosition

@@ -20,7 +20,7 @@ from quorate.core.authority.lease import (
 )
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION
-from quorate.core.fencing.watchdog_promise import WatchdogCondition, WatchdogOrder, WatchdogPromise
+from quorate.core.authority.watchdog_promise import WatchdogCondition, WatchdogOrder, WatchdogPromise
 from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.sentinel.loop import SendDatagram, SentinelLoop

@@ -12,7 +12,7 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from quorate.core.authority.timings import LeaseTimes
-from quorate.core.fencing.watchdog_promise import WatchdogCondition
+from quorate.core.authority.watchdog_promise import WatchdogCondition
 from quorate.model.quorum.member_log import RaftLogPosition
 
 

@@ -11,7 +11,6 @@ from typing import Final
 
 from quorate.core.eligibility.unit_control import kill_unsafe_reason
 from quorate.core.fencing.late_writes import network_mounts, writes_without_reservation
-from quorate.core.membership.versions import is_virtual
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.cluster.membership import StopProof
@@ -82,7 +81,7 @@ def proof_level_on(view: ClusterView, group: str, node: int, *, in_doubt: bool =
     A watchdog pauses with its virtual machine. So there it proves only that the node has stopped, and may resume.
     """
     level = required_proof_level(view, group)
-    may_resume = level == "watchdog" and is_virtual(view, node)
+    may_resume = level == "watchdog" and node in view.software and view.software[node].record.is_virtual
     return "fenced" if may_resume and unreserved_disks(view, group, in_doubt=in_doubt) else level
 
 

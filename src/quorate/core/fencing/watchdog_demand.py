@@ -4,10 +4,10 @@ import math
 from collections.abc import Collection
 from typing import Final
 
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.core.eligibility.missing_types import resource_types_report
 from quorate.core.fencing.required_proof import required_proof_level
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
-from quorate.core.membership.versions import active_software
+from quorate.core.fencing.watchdog_proof import arms_on_demand
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.agents import STOP_TIMEOUT_PROPERTY
 from quorate.model.resources.node_overrides import effective_values
@@ -16,8 +16,6 @@ from quorate.model.resources.workload import ResourceSpec
 
 MAX_STOP_S: Final = 300.0
 """A takeover waits at most this long for stop commands. The timeout of a unit can be infinite."""
-FIRST_RELEASE: Final = 6
-"""An older coordinator would take the watchdog of a virtual node as a proof for every disk."""
 
 
 class WatchdogDemand:
@@ -49,7 +47,7 @@ class WatchdogDemand:
 
     def _longest_stop_s(self) -> float:
         is_needed = any(needs_it for needs_it, _ in self._groups.values())
-        if not is_needed or any(one.release < FIRST_RELEASE for one in active_software(self._view, without=self._node)):
+        if not is_needed or not arms_on_demand(self._view):
             return math.inf
         return min(MAX_STOP_S, max(stop_s for _, stop_s in self._groups.values()))
 

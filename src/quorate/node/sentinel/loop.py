@@ -24,7 +24,7 @@ from quorate.core.authority.messages import (
 )
 from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
-from quorate.core.fencing.watchdog_promise import WatchdogCondition
+from quorate.core.authority.watchdog_promise import WatchdogCondition
 from quorate.core.network.heartbeat_pauses import HeartbeatPauseTracker
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor

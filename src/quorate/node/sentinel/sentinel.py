@@ -32,7 +32,7 @@ from quorate.core.authority.lease import (
 )
 from quorate.core.authority.messages import RenewLease, SentinelDesiredState, SentinelReport, SuspendLimits
 from quorate.core.authority.timings import FREEZE_DEADLINE_FRACTION, KILL_DEADLINE_FRACTION, HeartbeatTiming
-from quorate.core.fencing.watchdog_promise import WatchdogOrder
+from quorate.core.authority.watchdog_promise import WatchdogOrder
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import acquire_process_lock, harden, log
