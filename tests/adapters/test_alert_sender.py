@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import email.policy
 import getpass
 import gzip
@@ -276,3 +277,73 @@ async def test_no_text_stops_or_forges_a_chat_message(web: tuple[str, list[bytes
     assert [markup for markup in ("<", "@here", "@all", "](") if markup in sent["text"]] == []
     assert len(sent["text"]) <= 2000
     assert sent["what"] == text or not text.isprintable(), "programs get the text as it is"
+
+
+async def test_check_of_a_mail_receiver_signs_in_and_names_the_recipients_but_sends_nothing(tls):
+    class Picky(Inbox):
+        async def handle_RCPT(self, _server, _session, _envelope, address, _options):  # noqa: N802
+            return {"gone": "550 unknown", "grey": "450 later"}.get(address.partition("@")[0], "250 OK")
+
+    def authenticate(*given):
+        return AuthResult(success=given[-1].password == b"right", handled=False)
+
+    inbox, check = Picky(), RealAlertSender().check
+    start = asyncio.get_running_loop().create_server
+    async with await start(lambda: SMTP(inbox, tls_context=tls, authenticator=authenticate), "127.0.0.1", 0) as server:
+        place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        receiver = AlertReceiver(
+            name="ops", mode="mail", target="a@example.org, grey@example.org", server=place, user="kim"
+        )
+        assert await check(receiver, {"password": "right"}) == ""
+        assert "535" in await check(receiver, {"password": "changed"})
+        why = await check(replace(receiver, target="gone@example.org"), {"password": "right"})
+        assert why == "mail server 127.0.0.1 refuses gone@example.org"
+    assert inbox.mails == []
+
+
+async def test_check_of_a_webhook_verifies_its_certificate_and_sends_no_request(tls, monkeypatch):
+    received = asyncio.Queue()
+
+    async def read(reader, writer):
+        data = b""
+        with contextlib.suppress(OSError):
+            data = await reader.read(1)
+        received.put_nowait(data)
+        writer.close()
+
+    receiver, check = AlertReceiver(name="chat", mode="webhook", target=""), RealAlertSender().check
+    async with await asyncio.start_server(read, "127.0.0.1", 0) as server:
+        assert await check(receiver, {"url": f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}/t0ken"}) == ""
+        assert await received.get() == b""
+    async with await asyncio.start_server(read, "127.0.0.1", 0, ssl=tls) as server:
+        secrets = {"url": f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/t0ken"}
+        assert await check(receiver, secrets) == ""
+        monkeypatch.delenv("SSL_CERT_FILE")
+        assert "certificate" in await check(receiver, secrets)
+    assert "refused" in await check(receiver, secrets)
+
+
+async def test_check_of_a_command_does_not_run_it(tmp_path):
+    program = tmp_path / "tell"
+    receiver = AlertReceiver(name="pager", mode="command", target=str(program), user=getpass.getuser())
+    assert "is missing" in await RealAlertSender().check(receiver, {})
+    program.write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")
+    program.chmod(0o755)
+    assert await RealAlertSender().check(receiver, {}) == ""
+    assert not (tmp_path / "ran").exists()
+
+
+def test_google_chat_gets_only_the_text_and_teams_gets_a_card():
+    def body(host):
+        return json.loads(alerts.webhook_body(f"https://{host}/hook", MESSAGE))
+
+    assert body("chat.googleapis.com") == {"text": MESSAGE.text}
+    for host in ("prod-1.westeurope.logic.azure.com:443", "a.b.environment.api.powerplatform.com"):
+        teams = body(host)
+        (attachment,) = teams.pop("attachments")
+        assert (teams.pop("type"), attachment["contentType"]) == ("message", "application/vnd.microsoft.card.adaptive")
+        assert (attachment["content"]["type"], attachment["content"]["body"][0]["text"]) == (
+            "AdaptiveCard",
+            MESSAGE.text,
+        )
+        assert teams == body("chat.example.org")

@@ -38,3 +38,7 @@ class AlertSender(Protocol):
     async def send(self, receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
         """Send an alert, within 30 seconds. Return an error message, or "" on success."""
         ...
+
+    async def check(self, receiver: AlertReceiver, secrets: Mapping[str, str]) -> str:
+        """Go as far as possible without sending anything, within 30 seconds. Return an error message, or ""."""
+        ...

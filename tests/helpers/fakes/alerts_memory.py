@@ -23,3 +23,8 @@ class MemoryAlertSender(MutableState):
         if not self.problem:
             self.sent.append((receiver.name, message))
         return self.problem
+
+    async def check(self, receiver: AlertReceiver, secrets: Mapping[str, str]) -> str:
+        """Fail if a message would."""
+        del receiver, secrets
+        return self.problem
