@@ -49,7 +49,7 @@ OBJECTS: Final[tuple[tuple[str, Any], ...]] = (
     ("/v1/resources", {"name": "addr", "group": "web", **PROGRAM}),
     ("/v1/groups", {"name": "db"}),
     ("/v1/sets", {"name": "early", "groups": ["db"]}),
-    ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_twin"}, "plugs": {"node2": "7"}}),
+    ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_ipdu"}, "plugs": {"node2": "7"}}),
     ("/v1/nodes/node1/pause", {}),
     ("/v1/groups/web/start", {}),
 )

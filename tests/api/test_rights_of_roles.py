@@ -153,7 +153,7 @@ async def test_preview_needs_the_role_of_its_change_unless_it_only_shows_where_g
 
 def _requests_with(secret: str) -> list[tuple[str, str, dict[str, Any]]]:
     """Return a request for every way in which a secret can be given for an object that exists."""
-    device = {"agent": "fence_dummy", "plugs": {"node1": "1"}}
+    device = {"agent": "fence_ipdu", "plugs": {"node1": "1"}}
     inline = json.dumps({"fence_devices": {"pdu": {**device, "parameters": {"password": secret}}}})
     named = json.dumps({"fence_devices": {"pdu": {**device, "secrets": ["password"]}}})
     environment = {"secret_environment": [f"TOKEN={secret}"]}
@@ -184,7 +184,7 @@ async def test_preview_responds_the_same_to_a_right_and_a_wrong_secret(rest: Res
 
     async with rest.local() as http:
         for path, new in (
-            ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_dummy"}, "plugs": {"node1": "1"}}),
+            ("/v1/fence", {"name": "pdu", "properties": {"agent": "fence_ipdu"}, "plugs": {"node1": "1"}}),
             (
                 "/v1/alert-receivers",
                 {"name": "chat", "properties": {"mode": "webhook", "target": "https://chat.example.org"}},

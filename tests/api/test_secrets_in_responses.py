@@ -39,7 +39,7 @@ async def store_secrets(rest: Rest, secrets: dict[str, str]) -> None:
             properties = {"secret_environment": [f"TOKEN={secrets[name]}"]}
             (await http.patch(f"/v1/resources/{name}", json={"properties": properties})).raise_for_status()
         device = {
-            "properties": {"agent": "fence_dummy"},
+            "properties": {"agent": "fence_ipdu"},
             "plugs": {"node1": "1"},
             "secrets": {"password": secrets["pdu"]},
         }
@@ -63,7 +63,7 @@ def write_log(rest: Rest, lines: list[str]) -> str:
 
 def body_of(route: Route, site: str) -> dict[str, object]:
     """Return a body that has the secrets of the first cluster wherever the route could compare them."""
-    device = {"agent": "fence_dummy", "plugs": {"node1": "1"}, "parameters": {"password": FIRST["pdu"]}}
+    device = {"agent": "fence_ipdu", "plugs": {"node1": "1"}, "parameters": {"password": FIRST["pdu"]}}
     secrets = {"password": FIRST["pdu"]}
     fields: dict[str, object] = {
         "resource": site,

@@ -87,7 +87,7 @@ def test_secrets_are_in_a_backup_and_restored_if_a_passphrase_is_given(line: Com
     path, word, pin = str(tmp_path / "b.tar"), tmp_path / "phrase", tmp_path / "pin"
     word.write_text("correct horse\n")
     pin.write_text("hush\n")
-    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--secret-file", f"pin={pin}")
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node2=2", "--secret-file", f"pin={pin}")
     assert "not in the backup: pin of fence device pdu" in line.run("cluster", "backup", "--to", path)
     line.run("cluster", "backup", "--to", path, "--passphrase-file", str(word))
     assert "need its passphrase" in line.run("cluster", "backup", "--check", path)

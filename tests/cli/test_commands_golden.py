@@ -87,7 +87,7 @@ def test_group_and_its_resources_are_listed_with_state_and_owner(line: CommandLi
 
 def test_properties_are_accepted_with_and_without_an_option(line: CommandLine) -> None:
     make_web(line)
-    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node2=2")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
     line.run("cluster", "group-set", "create", "sites", "groups=web", "delay=7s")
     for words, kind, shown in (

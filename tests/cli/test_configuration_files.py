@@ -40,7 +40,7 @@ groups:
 group_sets:
   front: {groups: [web], startup_delay_s: 3}
 fence_devices:
-  pdu: {agent: fence_twin, plugs: {node2: 2}, parameters: {ip: 127.0.0.1}, secrets: [password], level: 2}
+  pdu: {agent: fence_ipdu, plugs: {node2: 2}, parameters: {ip: 127.0.0.1}, secrets: [password], level: 2}
 alert_receivers:
   ops: {mode: mail, target: ops@example.org, user: quorate, secrets: [password]}
 """.replace(" or-nothing", "")
@@ -231,7 +231,7 @@ groups:
 group_sets:
   late: {groups: [data], startup_setting: 2}
 fence_devices:
-  pdu: {agent: fence_twin, plugs: {node1: 7}, action: reboot}
+  pdu: {agent: fence_ipdu, plugs: {node1: 7}, action: reboot}
 alert_receivers:
   ops: {mode: webhook, severity: error, kinds: [incident], secrets: [url]}
 """

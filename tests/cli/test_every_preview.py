@@ -106,7 +106,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "node check create space free:/var:10%": (),
     "node check set gateway --failures 5": (),
     "node check delete gateway": (),
-    "fence create pdu2 --agent fence_twin --node node1=1": (),
+    "fence create pdu2 --agent fence_ipdu --node node1=1": (),
     "fence set pdu --set ip=10.0.0.9": (),
     "fence delete pdu": (),
     "quorum set --no-dynamic": (),
@@ -194,7 +194,7 @@ def make(line: CommandLine) -> dict[str, list[str]]:
     line.run("group", "move", "spare", "--to", "node3", "--queue")
     line.run("alert", "create", "ops", "--mail", "ops@example.org")
     line.run("node", "check", "create", "gateway", "ping://192.0.2.1")
-    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2")
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node2=2")
     line.run("cluster", "group-set", "create", "both", "--groups", "web,spare")
     line.run("cluster", "fault-domain", "create", "east")
     line.run("cluster", "fault-domain", "create", "spare-rack", "--kind", "rack")

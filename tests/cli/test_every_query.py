@@ -25,7 +25,7 @@ CHANGES: Final = (
     f"resource create job --group web --type scheduled_job {PROGRAM} --set 'schedule=0 2 * * *'",
     "resource checkpoints --add site /srv/site.conf",
     "cluster group-set create front --groups web",
-    "fence create pdu --agent fence_twin --node node3=7",
+    "fence create pdu --agent fence_ipdu --node node3=7",
     "cluster fault-domain create berlin",
     "node set node1 site=berlin",
     "group start web",

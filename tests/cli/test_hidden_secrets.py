@@ -34,7 +34,7 @@ def set_secrets(line: CommandLine, directory: Path) -> None:
     line.run("config", "set", "resource/site", "secret_environment=")
     line.run("resource", "set", "site", "--secret-file", environment)
     line.run("config", "set", "resource/site", f"secret_environment=PIN={SECRET}", status=2)
-    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node3=7", "--secret-file", password)
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node3=7", "--secret-file", password)
     line.run("fence", "set", "pdu", "--secret-file", f"passwd={directory}/env")
     line.run("fence", "set", "pdu", "--secret-file", f"two words={directory}/password", status=2)
     line.world.agents.plugs = {"7": True}
@@ -87,5 +87,5 @@ def test_value_of_a_secret_is_never_shown_logged_or_recorded(
 
 
 def test_password_of_a_fence_device_is_refused_as_an_argument(line: CommandLine) -> None:
-    words = ("fence", "create", "other", "--agent", "fence_twin", "--node", "node1=1", "--set", "passwd=open")
+    words = ("fence", "create", "other", "--agent", "fence_ipdu", "--node", "node1=1", "--set", "passwd=open")
     assert "--secret-file passwd=FILE" in line.run(*words, status=2)

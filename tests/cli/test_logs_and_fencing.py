@@ -102,13 +102,23 @@ def test_node_is_fenced_by_the_next_level_if_a_device_fails(line: CommandLine) -
     agents = line.world.agents
     agents.plugs.update({"2": True})
     assert "fence_without_device" in line.run("node", "fence", "node2", "--yes", status=2)
-    line.run("fence", "create", "broken", "--agent", "fence_twin", "--node", "node2=9", "--node", "node1=8")
+    line.run("fence", "create", "broken", "--agent", "fence_ipdu", "--node", "node2=9", "--node", "node1=8")
     assert "fence_of_own_node" in line.run("node", "fence", "node1", "--yes", status=2)
     assert "did not power off node2: no plug 9" in line.run("node", "fence", "node2", "--yes", status=1)
-    line.run("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node2=2", "--level", "2")
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node2=2", "--level", "2")
     line.run("node", "fence", "node2", "--dry-run")
     assert "question_not_answered" in line.run("node", "fence", "node2", status=2)
     assert agents.plugs["2"]
     assert line.run("node", "fence", "node2", "--yes", "--reason", "it hangs") == "node2: fenced\n"
     assert not agents.plugs["2"]
     assert "it hangs" in line.run("history", "list")
+
+
+def test_manual_fencing_with_reboot_leaves_a_node_off_that_was_off(line):
+    line.world.agents.plugs["2"] = False
+    line.run("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node2=2", "--action", "reboot")
+    for is_on in (False, True):
+        line.world.agents.plugs["2"] = is_on
+        line.run("node", "fence", "node2", "--yes")
+        assert line.world.agents.plugs["2"] is is_on
+    assert [call["action"] for call in line.world.agents.calls] == ["off", "off", "on"]

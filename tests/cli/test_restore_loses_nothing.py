@@ -24,7 +24,7 @@ FILE = """
 managed_by: test
 nodes:
   node3: {description: far away, labels: [ssd], site: north, fault_domain: [rack1], capacity: [memory=8]}
-fence_devices: {pdu: {agent: fence_twin, plugs: {node3: 2}}}
+fence_devices: {pdu: {agent: fence_ipdu, plugs: {node3: 2}}}
 groups:
   web:
     needs_labels: [ssd]

@@ -35,7 +35,7 @@ READERS = {
     "config import pacemaker FILE": "<cib><configuration/></cib>",
     "cluster fault-domain set --from-file FILE": '{"domains": []}',
     "user password ann --role viewer --password-file FILE": "correct horse battery",
-    "fence create pdu --agent fence_twin --node node1=1 --secret-file password=FILE": "hunter2",
+    "fence create pdu --agent fence_ipdu --node node1=1 --secret-file password=FILE": "hunter2",
     "alert create hook --webhook https://example.org/ --secret-file token=FILE": "abc",
     "resource set site --secret-file secret_environment=FILE": "A=b",
     "cluster backup --to OUT --passphrase-file FILE": "correct horse battery",

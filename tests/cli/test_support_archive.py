@@ -66,7 +66,7 @@ def test_archive_lists_its_content_has_a_timeline_and_no_secrets(line: CommandLi
     password = line.root / "password"
     password.write_text(SECRET)
     line.run(
-        *("fence", "create", "pdu", "--agent", "fence_twin", "--node", "node1=1"),
+        *("fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node1=1"),
         *("--secret-file", f"password={password}"),
     )
     (line.root / "environment").write_text("API_TOKEN=only-the-value")

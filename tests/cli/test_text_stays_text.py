@@ -49,7 +49,7 @@ def test_scalar_keeps_its_text_in_the_cluster_and_in_its_export(line: CommandLin
 fault_domains:
   north: {{kind: site, location: {text}}}
 fence_devices:
-  pdu: {{agent: fence_twin, plugs: {{node1: {text}}}, parameters: {{port2: {text}}}}}
+  pdu: {{agent: fence_ipdu, plugs: {{node1: {text}}}, parameters: {{port2: {text}}}}}
 nodes:
   node1: {{description: {text}}}
 """

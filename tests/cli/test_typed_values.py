@@ -31,7 +31,7 @@ groups:
         depends_on: [address]
         retry_period_on_failure_ms: never
 fence_devices:
-  pdu: {agent: fence_twin, plugs: {node2: 2}, timeout_s: 1min}
+  pdu: {agent: fence_ipdu, plugs: {node2: 2}, timeout_s: 1min}
 """
 
 

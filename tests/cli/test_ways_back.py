@@ -97,7 +97,7 @@ class Draw(random.Random):
             "groups": groups,
             "group_sets": sets,
             "fence_devices": {
-                name: {"agent": "fence_twin", "plugs": dict.fromkeys(self.some(NODES, 1), "1")}
+                name: {"agent": "fence_ipdu", "plugs": dict.fromkeys(self.some(NODES, 1), "1")}
                 | self.settings(retries=3, parameters={"ip": self.choice(("192.0.2.7", "192.0.2.8"))})
                 for name in self.some(("left", "right"))
             },
@@ -198,7 +198,7 @@ EVERYTHING = {
         },
     },
     "group_sets": {"early": {"groups": ["db"]}, "late": {"depends_on": "early"}},
-    "fence_devices": {"left": {"agent": "fence_twin", "plugs": {"node2": "2", "node3": "3"}}},
+    "fence_devices": {"left": {"agent": "fence_ipdu", "plugs": {"node2": "2", "node3": "3"}}},
     "alert_receivers": {"ops": {"mode": "mail", "target": "a@example.org"}},
 }
 
@@ -237,7 +237,7 @@ def test_eviction_says_what_it_changes_and_no_way_back_revives_the_node_or_a_use
     full.run("history", "revert", newest_change(full), status=2)
     full.run("group", "set", "web", "preferred_owners=node1")
     change = newest_change(full)
-    full.run("fence", "create", "only", "--agent", "fence_twin", "--node", "node3=3")
+    full.run("fence", "create", "only", "--agent", "fence_ipdu", "--node", "node3=3")
     said = full.run("node", "evict", "node3")
     assert "quorate fence delete only" in full.printed[-1]
     full.run("fence", "delete", "only")
@@ -296,7 +296,7 @@ def out_of_range() -> Iterator[tuple[str, str, Entries, str]]:
         ("resource", "sql", {"required_standbys": 2, "synchronous_standbys": 2}, "commits_would_always_wait"),
         ("resource", "back", {"stored_properties": {"address": "192.0.2.0", "prefix_length": 24}}, "address_of_subnet"),
         ("resource", "back", {"stored_properties": {"address": "no", "prefix_length": 24}}, "property_form"),
-        ("fence_device", "left", {"agent": "fence_kdump"}, "fence_agent_no_proof"),
+        ("fence_device", "left", {"agent": "kdump"}, "fence_agent_form"),
         ("alert_receiver", "ops", {"target": "nobody"}, "mail_address_form"),
     ],
 )

@@ -32,7 +32,7 @@ class Fake:
     def __init__(self, root: Path) -> None:
         del root
         self.agents = MemoryAgents(plugs={"7": True})
-        self.name = "fence_twin"
+        self.name = "fence_ipdu"
         self.inputs: dict[str, str] = {}
 
 
@@ -107,7 +107,7 @@ async def test_program_that_is_not_a_fence_agent_in_the_directory_is_not_run(tmp
 
 async def test_secrets_that_contain_each_other_are_removed_from_the_output(tmp_path: Path) -> None:
     world = Real(tmp_path)
-    answer = await call(world, "off", how="echo", login="hunter2", passwd="hunter2horse")
+    answer = await call(world, "off", how="echo", token="hunter2", passwd="hunter2horse")
     assert "hunter" not in answer.detail
     assert "horse" not in answer.detail
 
@@ -150,3 +150,10 @@ def _ends(process: int) -> bool:
         return bool(select.select([waited], [], [], 60.0)[0])
     finally:
         os.close(waited)
+
+
+async def test_only_secrets_are_masked(tmp_path):
+    world = Real(tmp_path)
+    inputs = {**world.inputs, "how": "echo", "ip": "192.0.2.9", "code": "by choice", "url": "ftp://a:in-a-url@b"}
+    detail = (await world.agents.call(world.name, inputs, 20.0, {"code"})).detail
+    assert [text in detail for text in ("192.0.2.9", "by choice", "in-a-url")] == [True, False, False]

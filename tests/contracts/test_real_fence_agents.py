@@ -1,4 +1,4 @@
-"""Agents of Debian's package fence-agents: one keeps its state in a file, one speaks Redfish with a server."""
+"""Agents of Debian's package fence-agents, with a server that speaks Redfish."""
 
 from __future__ import annotations
 
@@ -14,7 +14,9 @@ from servers.redfish import Controller, running_controller
 
 from quorate.adapters.fencing import FenceAgentRunner
 from quorate.control.cluster.fence_devices import create_device, run_device_test
+from quorate.control.execution.fence_agents import agent_timeout_s
 from quorate.core.fencing.targets import agent_parameters
+from quorate.model.cluster.fence_agents import AGENTS_WITHOUT_POWER_OFF, PACEMAKER_ONLY_AGENTS, POWER_AGENTS
 from quorate.model.cluster.fencing import FenceDevice
 from quorate.ports.fencing import FenceAgentResult
 from quorate.schema.fencing import FenceTestResult, NewFenceDevice
@@ -37,11 +39,12 @@ async def call(agent: str, parameters: dict[str, str], action: str, **secrets: s
     return await AGENTS.call(agent, agent_parameters(device, secrets, 3, "node3", action), TIMEOUT_S)
 
 
-async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTestResult:
-    """Create a device with fence_dummy, and return the result of `quorate fence test`."""
+async def checked(world: NodeInMemory, controller: Controller, plugs: dict[str, str]) -> FenceTestResult:
+    """Create a device for the controller, and return the result of `quorate fence test`."""
     world.agents = AGENTS
+    parameters = {**controller.parameters, "password": "the password"}
     device = NewFenceDevice(
-        name="device", plugs=plugs, parameters=parameters, properties={"agent": "fence_dummy", "timeout_s": TIMEOUT_S}
+        name="device", plugs=plugs, parameters=parameters, properties={"agent": "fence_redfish", "timeout_s": TIMEOUT_S}
     )
     await run(world, lambda view, change_context: create_device(view, device, True, change_context))
     return await run_device_test(world, "device")
@@ -57,7 +60,11 @@ async def test_real_agent_switches_a_machine_off_and_reports_that_with_status_2(
 async def test_real_agent_with_a_wrong_password_fails_and_switches_nothing(controller: Controller) -> None:
     answer = await call("fence_redfish", {**controller.parameters, "verbose": "1"}, "off", password="wrong horse")
     assert (answer.status, controller.resets) == (1, [])
-    assert "Unable to get PowerState" in answer.detail
+    assert (
+        "Unable to get PowerState: https://{ip}:{ipport}{systems_uri}".format_map(controller.parameters)
+        in answer.detail
+    )
+    assert "wrong horse" not in answer.detail
 
 
 @pytest.mark.parametrize("password", ['"in quotes"', "a=b ends with a blank "])
@@ -67,17 +74,29 @@ async def test_real_agent_gets_a_password_without_any_change(controller: Control
     assert answer.status == 0, answer.detail
 
 
-async def test_fence_test_fails_if_a_real_agent_calls_a_running_node_off(world: NodeInMemory, tmp_path: Path) -> None:
-    parameters = {"status_file": str(tmp_path / "of another machine")}
-    assert (await call("fence_dummy", parameters, "off")).status == 0, "it would confirm that the node is off"
-    found = await checked(world, parameters, {"node3": "7"})
+async def test_fence_test_fails_if_a_real_agent_calls_a_running_node_off(
+    world: NodeInMemory, controller: Controller
+) -> None:
+    controller.power = "Off"
+    found = await checked(world, controller, {"node3": "7"})
     assert not found.succeeded
     assert found.checks[-1].found.startswith("off, but the node runs")
 
 
-async def test_fence_test_fails_if_a_real_agent_ignores_the_plugs(world: NodeInMemory, tmp_path: Path) -> None:
-    (tmp_path / "status").write_text("on")
-    found = await checked(world, {"status_file": str(tmp_path / "status")}, {"node2": "6", "node3": "7"})
+async def test_fence_test_fails_if_a_real_agent_ignores_the_plugs(world: NodeInMemory, controller: Controller) -> None:
+    found = await checked(world, controller, {"node2": "6", "node3": "7"})
     assert not found.succeeded
     assert [check.found for check in found.checks[:3]] == ["answers", "on", "on"]
     assert "one device for each node" in found.checks[-1].found
+
+
+async def test_timeout_is_read_from_the_metadata_of_a_real_agent():
+    metadata = await AGENTS.call("fence_redfish", {"action": "metadata"}, TIMEOUT_S)
+    assert agent_timeout_s(metadata.output, {"power_wait": "100"}) == 5 + 20 + 100
+
+
+def test_every_installed_agent_was_judged():
+    need_a_test = {f"fence_{name}" for name in ("ovh", "ecloud", "ibmz", "lpar", "zvmip")}
+    installed = {path.name for path in Path("/usr/sbin").glob("fence_*")}
+    assert "fence_redfish" in installed
+    assert installed - POWER_AGENTS - AGENTS_WITHOUT_POWER_OFF - PACEMAKER_ONLY_AGENTS - need_a_test == set()

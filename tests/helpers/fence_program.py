@@ -61,12 +61,14 @@ if not plug.exists():
     sys.exit(1)
 if given["action"] == "status":
     sys.exit(0 if plug.read_text() == "on" else 2)
+if given["action"] == plug.read_text() == "off":
+    print("Success: Already OFF")
 plug.write_text("off" if given["action"] == "off" else "on")
 """
 
 
-def install(directory: Path, name: str = "fence_of_tests") -> str:
-    """Write the program into a directory. Return its name."""
+def install(directory: Path, name: str = "fence_ipdu") -> str:
+    """Write the program into a directory. Return its name, which by default is that of an agent that counts."""
     directory.mkdir(parents=True, exist_ok=True)
     program = directory / name
     program.write_text(TEXT.replace("{python}", sys.executable))

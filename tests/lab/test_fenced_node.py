@@ -54,7 +54,7 @@ def test_lost_node_is_declared_down_after_a_fence_agent_switches_it_off(lab: Lab
     know_agents(lab, short / "agents")
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
-    words = ["fence", "create", "pdu", "--agent", "fence_of_tests", "--node", "node3=7"]
+    words = ["fence", "create", "pdu", "--agent", "fence_ipdu", "--node", "node3=7"]
     words += ["--set", f"folder={short}", "--secret-file", f"pin={short}/pin"]
     created = quorate(lab, 1, *words)
     assert created.returncode == 0, created.stderr
@@ -94,7 +94,7 @@ def test_no_node_calls_a_device_twice_that_is_slower_than_the_lease() -> None:
         know_agents(lab, short / "agents")
         (short / "7").write_text("on")
         (short / "calls").touch()
-        device = ["--agent", "fence_of_tests", "--node", "node3=7", "--set", f"folder={short}", "--set", "how=slow"]
+        device = ["--agent", "fence_ipdu", "--node", "node3=7", "--set", f"folder={short}", "--set", "how=slow"]
         quorate_output(lab, 1, "fence", "create", "pdu", *device)
         quorate_output(lab, 1, "group", "create", "db", "--preferred", "node3", "--set", "required_proof=fenced")
         program = (*A_PROGRAM, "--set", "command_line=/bin/sleep 86394.5")

@@ -107,7 +107,7 @@ def test_node_is_fenced_while_requests_and_housekeeping_have_no_free_thread(lab:
     (short / "7").write_text("on")
     (short / "pin").write_text("hidden words\n")
     words = ("--node", "node3=7", "--set", f"folder={short}", "--secret-file", f"pin={short}/pin")
-    quorate_output(lab, 1, "fence", "create", "pdu", "--agent", "fence_of_tests", *words)
+    quorate_output(lab, 1, "fence", "create", "pdu", "--agent", "fence_ipdu", *words)
     # Otherwise the lease can expire first on a busy machine, and nobody needs or records the fencing.
     quorate_output(lab, 1, "group", "set", "app", "required_proof=fenced")
     with failover_during(lab, "full pools"):

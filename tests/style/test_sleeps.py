@@ -15,6 +15,7 @@ ALLOWED = {
     "helpers/loop_clock.py:pass_time": "the time is virtual",
     "helpers/misbehaving_types.py": "slow and hanging types",
     "helpers/real_nodes/busy_disks.py": "the offset between the backups is part of the fault",
+    "node/tasks/test_fencing_task.py:AgentThatNeedsTime": "the time is virtual",
     "resource_host/test_handles_client.py": "a host whose event loop is blocked",
     "sdk/test_conformance_kit.py:Blocks": "a type that blocks",
     "style/test_runner.py:test_time_in_which_no_process_runs_is_measured_as_a_stall": "the stall that is measured",

@@ -7,23 +7,20 @@ appears in the process list. Killing an agent also kills its descendants. Only t
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
 
 from quorate.files.path_permissions import writable_code_problem
-from quorate.model.cluster.fencing import RESERVED_AGENT_PARAMETERS, is_fence_agent_name
+from quorate.model.cluster.fence_agents import CLOUD_AGENTS
+from quorate.model.cluster.fencing import is_fence_agent_name
 from quorate.model.security.secret_mask import SecretMask, decode_complete_lines
-from quorate.model.security.secret_rule import substrings_to_mask
+from quorate.model.security.secret_rule import is_secret_name, secrets_in_text, substrings_to_mask
 from quorate.ports.fencing import FenceAgentResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import minimal_environment
 from quorate.runtime.proxy import Proxy
 
-CLOUD_FENCE_AGENTS: Final = frozenset(
-    f"fence_{one}" for one in ("aliyun", "aws", "azure_arm", "gce", "ibm_powervs", "ibm_vpc")
-)
-"""Fence agents that get the proxy settings. Those of on-site devices must not depend on a proxy."""
 MAX_REPORTED_OUTPUT_CHARS: Final = 400
 MAX_OUTPUT_BYTES: Final = 1 << 16
 """Number of trailing bytes of an agent's output that are buffered.
@@ -41,7 +38,9 @@ class FenceAgentRunner:
         """Return True if a fence agent with this name is installed."""
         return is_fence_agent_name(agent) and os.access(self._directory / agent, os.X_OK)
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
+    async def call(
+        self, agent: str, inputs: Mapping[str, str], timeout_s: float, secrets: Collection[str] = ()
+    ) -> FenceAgentResult:
         """Run a fence agent and return its result. It is killed after `timeout_s`, or on cancellation."""
         if not is_fence_agent_name(agent):  # the name comes from the store, and this process is root
             return FenceAgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
@@ -57,8 +56,9 @@ class FenceAgentRunner:
                 keep_tail=True,
                 input=lines.encode(),
                 errors="in output",
+                # Devices on site must not depend on a proxy.
                 environment=minimal_environment()
-                | (Proxy.from_environment().standard_variables() if agent in CLOUD_FENCE_AGENTS else {}),
+                | (Proxy.from_environment().standard_variables() if agent in CLOUD_AGENTS else {}),
                 is_urgent=True,
                 directory="/",
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node
@@ -67,7 +67,8 @@ class FenceAgentRunner:
             return FenceAgentResult(None, f"{program} cannot be run: {problem.strerror}")
         if ended.status is None:
             return FenceAgentResult(None, f"the fence agent {ended.summary} and was killed")
-        return FenceAgentResult(ended.status, output_tail(ended.output, inputs))
+        detail = output_tail(ended.output, inputs, secrets)
+        return FenceAgentResult(ended.status, detail, ended.output.decode(errors="replace"))
 
 
 def _quote(value: str) -> str:
@@ -78,8 +79,9 @@ def _quote(value: str) -> str:
     return f'"{value}"' if value != value.rstrip() or (value.startswith('"') and value.endswith('"')) else value
 
 
-def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
-    """Return the end of a fence agent's output as one line. Values from `inputs` are masked as possible secrets."""
-    values = [value for name, value in inputs.items() if name not in RESERVED_AGENT_PARAMETERS]
+def output_tail(printed: bytes, inputs: Mapping[str, str], secrets: Collection[str] = ()) -> str:
+    """Return the end of a fence agent's output as one line. Secrets are masked, but addresses stay readable."""
+    values = [value for name, value in inputs.items() if name in secrets or is_secret_name(name)]
+    values += [secret for value in inputs.values() for _, secret in secrets_in_text(value)]
     text = decode_complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
     return " ".join(SecretMask(substrings_to_mask(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]

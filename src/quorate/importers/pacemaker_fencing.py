@@ -16,9 +16,8 @@ from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_uns
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
+from quorate.model.cluster.fence_agents import AGENTS_WITHOUT_POWER_OFF, PACEMAKER_ONLY_AGENTS, unsafe_parameter
 from quorate.model.cluster.fencing import (
-    AGENTS_WITHOUT_POWER_OFF,
-    PACEMAKER_ONLY_AGENTS,
     RESERVED_AGENT_PARAMETERS,
     FenceAction,
     is_fence_agent_name,
@@ -85,7 +84,7 @@ def _convert_device(
         report.mark_skipped(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
     elif primitive.agent in PACEMAKER_ONLY_AGENTS or "provides" in meta:
         report.mark_skipped(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
-    elif primitive.agent in {*AGENTS_WITHOUT_POWER_OFF, "fence_dummy"}:
+    elif primitive.agent in AGENTS_WITHOUT_POWER_OFF:
         report.mark_skipped(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
     elif stopped or not is_fencing_enabled(options):
         report.mark_skipped(element, warning("import_fence_off", name=primitive.id))
@@ -99,7 +98,7 @@ def _convert_device(
             (report.mark_unneeded if equal else report.mark_skipped)(pair.part)
         for operation in primitive.operations():
             if operation.take("name") == "monitor":
-                report.mark_skipped(operation, warning("import_fence_monitor", name=primitive.id))
+                report.mark_unused(operation, "because Quorate checks every fence device regularly")
             elif operation.take("name") in {"start", "stop"}:
                 report.mark_unused(operation, f"because fence device {primitive.id} need not be started")
         return _with_parameters(report, primitive, given, options, plugs)
@@ -164,6 +163,9 @@ def _with_parameters(
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
     for pair in [one for one in for_agent if is_unsafe_cycle_method(one.name, one.value)]:
         report.mark_skipped(pair.part, warning("fence_method_unsafe"))
+        for_agent.remove(pair)
+    for pair in [one for one in for_agent if unsafe_parameter(primitive.agent, (one.name,))]:
+        report.mark_skipped(pair.part, warning("fence_agent_no_proof", agent=f"{primitive.agent} with {pair.name}"))
         for_agent.remove(pair)
     secrets = [pair for pair in for_agent if is_secret_name(pair.name)]
     for pair in for_agent:

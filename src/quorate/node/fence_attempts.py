@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Literal
 
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.targets import (
@@ -23,12 +23,18 @@ async def attempt_fencing(
     caller: FenceCaller,
     device: FenceDevice,
     node: tuple[int, str],
-    action: str,
+    action: Literal["off", "on"],
     now: Callable[[], float] = boot_time_s,
+    *,
+    may_power_on: bool = False,
 ) -> FenceAttempt:
     """Call a device for the node with this number and name, and return the entry for its history."""
     at, began = context.wall_time(), now()
-    result = await caller.call(device, *node, action)
+    member = context.view.authority.members.get(node[0])
+    if action == "off":
+        result = await caller.power_off(device, *node, may_power_on=may_power_on)
+    else:
+        result = await caller.call(device, *node, action)
     return FenceAttempt(
         at=at,
         device=device.name,
@@ -37,6 +43,8 @@ async def attempt_fencing(
         duration_ms=round((now() - began) * 1000),
         by=context.node,
         detail=result.failure,
+        was_off=result.was_off,
+        incarnation=member.record.incarnation if member else "",
     )
 
 

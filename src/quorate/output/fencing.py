@@ -71,10 +71,7 @@ def fence_device_page(device: FenceDeviceView) -> Page:
 def fence_test_page(found: FenceTestResult) -> Page:
     """Return the page with the results of a fence device test."""
     rows = tuple((check.node or "(device)", check.action, _result(check), check.found) for check in found.checks)
-    words = (
-        "it reports the state of every plug"
-        if found.succeeded
-        else "it does not report the true state of every plug, so the cluster cannot rely on it"
-    )
+    failed = next((check for check in found.checks if check.action == "status" and not check.succeeded), None)
+    words = f"the cluster cannot rely on it: {failed.found}" if failed else "it reports the state of every plug"
     sentence = f"fence device {found.device}, tested from {with_node_prefix(found.answered_by)}: {words}"
     return Page((Section(sentences=(sentence,), table=Table(("node", "call", "result", "found"), rows)),))

@@ -24,6 +24,7 @@ def preview_page(found: Preview) -> Page:
         head.append(f"the cluster would keep its majority; {_further_losses_text(found.further_losses)}")
     if found.keeps_running and found.steps:
         head.append("groups fail over only after their node is fenced")
+    head += found.fence_problems
     if not found.settled:
         head.append("this list is not complete: more steps would follow")
     steps = tuple(step_sentence(step) for step in found.steps) or ("no resource stops, starts or moves",)

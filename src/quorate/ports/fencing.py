@@ -9,10 +9,13 @@ counts as failed, because the node may still be running.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Protocol
+from collections.abc import Collection, Mapping
+from typing import Final, Protocol
 
 from quorate.model.base import LocalValue
+
+STATUS_ON: Final = 0
+STATUS_OFF: Final = 2
 
 
 class FenceAgentResult(LocalValue):
@@ -20,6 +23,11 @@ class FenceAgentResult(LocalValue):
 
     status: int | None
     detail: str = ""
+    """The end of the output as one line, with secrets masked."""
+    output: str = ""
+    """The output as it is. It can contain secrets, so it is never shown or stored."""
+    was_off: bool = False
+    """True if the action `off` has found the node off."""
 
     @property
     def failure(self) -> str:
@@ -34,8 +42,10 @@ class FenceAgents(Protocol):
         """Return True if a fence agent with this name is installed."""
         ...
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
-        """Call the fence agent and return its result.
+    async def call(
+        self, agent: str, inputs: Mapping[str, str], timeout_s: float, secrets: Collection[str] = ()
+    ) -> FenceAgentResult:
+        """Call the fence agent and return its result. `secrets` names the inputs that are secret despite their names.
 
         An error of the agent is part of the result, and is not raised. If the caller is canceled, the agent is killed.
         """

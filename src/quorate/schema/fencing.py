@@ -55,7 +55,7 @@ class FenceAttemptView(Value, frozen=True, kw_only=True):
     """The name of the node that was to be fenced."""
     device: str
     """The name of the fence device."""
-    action: Annotated[str, one_of(*get_args(FenceAction))]
+    action: Annotated[str, one_of(*get_args(FenceAction), "on")]
     """What the agent was told to do with the node's power."""
     succeeded: bool
     """True if the agent reported success."""
@@ -64,7 +64,7 @@ class FenceAttemptView(Value, frozen=True, kw_only=True):
     by: str
     """The name of the node that called the agent."""
     detail: str = ""
-    """The error of the agent, or its exit status. Empty if it succeeded."""
+    """The error of the agent, or its exit status. After a success, it says if the node was off already."""
 
 
 class FenceDeviceView(Value, frozen=True, kw_only=True):

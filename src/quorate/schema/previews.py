@@ -102,6 +102,8 @@ class Preview(Value, frozen=True, kw_only=True):
     """True if the remaining nodes would keep their groups running without a majority."""
     needs_proof: tuple[str, ...] = ()
     """The groups that could not fail over until it is confirmed that a lost node is powered off."""
+    fence_problems: tuple[str, ...] = ()
+    """Why fence devices of the lost nodes fail their regular checks. The preview does not rely on these devices."""
     commits_wait: tuple[str, ...] = ()
     """The groups that would stay online, but whose commits would wait, because too few replicas are left."""
 

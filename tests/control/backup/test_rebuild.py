@@ -37,7 +37,7 @@ SETUP = (
     "group create db",
     "resource create data --group db --type postgresql",
     *(f"group start {name}" for name in ("web", "proxy", "db")),
-    "fence create pdu --agent fence_twin --node node2=2 --secret-file password={root}/phrase",
+    "fence create pdu --agent fence_ipdu --node node2=2 --secret-file password={root}/phrase",
     "alert create ops --webhook https://ops.example/hook",
     "cluster backup --to {root}/alpha.tar --passphrase-file {root}/phrase",
 )
@@ -105,7 +105,7 @@ def test_fence_device_from_the_backup_of_another_cluster_counts_only_after_a_tes
     """It points at a machine of that cluster, which may be in production."""
     (foreign := tmp_path / "foreign.tar").write_bytes(elsewhere(backup.read_bytes()))
     with command_line(tmp_path) as line:
-        line.run("fence", "create", "own", "--agent", "fence_twin", "--node", "node1=1")
+        line.run("fence", "create", "own", "--agent", "fence_ipdu", "--node", "node1=1")
         restore = ("cluster", "restore", str(foreign), "--yes", "--skip", "fence_device/own")
         line.run(*restore, "--passphrase-file", str(backup.with_name("phrase")))
         assert fence_levels(line.world.view, 1)

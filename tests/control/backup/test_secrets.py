@@ -24,7 +24,7 @@ from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
 SAVED = keyring_from_text(f"{PASSPHRASE_KEY_NAME} {'a1' * 32}\n")
-PDU = NewFenceDevice(name="PDU", plugs={"node3": "7"}, secrets={"pin": "hush"}, properties={"agent": "fence_twin"})
+PDU = NewFenceDevice(name="PDU", plugs={"node3": "7"}, secrets={"pin": "hush"}, properties={"agent": "fence_ipdu"})
 
 
 async def create(world: NodeInMemory) -> None:

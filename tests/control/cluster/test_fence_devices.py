@@ -7,26 +7,28 @@ from in_memory.commands_run import Command, refused, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.cluster.fence_devices import (
+    change_device,
     create_device,
     delete_device,
     list_devices,
     run_device_test,
     show_device,
 )
+from quorate.control.queries.status import cluster_status
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.cluster.fencing import FenceAttempt, FenceHistory
+from quorate.model.cluster.fencing import FenceAttempt, FenceDevice, FenceHistory
 from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.ports.fencing import FenceAgentResult
-from quorate.schema.fencing import NewFenceDevice
+from quorate.schema.fencing import FenceDeviceChange, NewFenceDevice
 
 GOOD = NewFenceDevice(
     name="ipmi",
     plugs={"node3": "7"},
     parameters={"ip": "10.0.9.3", "passwd": "hidden one"},
     secrets={"pin": "hidden two"},
-    properties={"agent": "fence_twin"},
+    properties={"agent": "fence_ipdu"},
 )
 
 
@@ -53,7 +55,9 @@ async def test_fence_device_is_refused_with_all_errors_together_but_without_secr
     assert await refused(world, create(replace(GOOD, plugs={}))) == {"fence_without_nodes"}
 
 
-@pytest.mark.parametrize("agent", ["fence_scsi", "fence_mpath", "fence_kdump"])
+@pytest.mark.parametrize(
+    "agent", ["fence_scsi", "fence_mpath", "fence_kdump", "fence_dummy", "fence_crosslink", "fence_rcd_serial"]
+)
 async def test_agent_that_can_succeed_while_the_node_runs_is_refused(world: NodeInMemory, agent: str) -> None:
     """Without unfencing, no node has a key. Then fence_scsi says "Success: Already OFF", and does nothing."""
     assert await refused(world, create(replace(GOOD, properties={"agent": agent}))) == {"fence_agent_no_proof"}
@@ -110,3 +114,21 @@ async def test_fence_device_check_asks_for_the_state_of_every_plug_and_switches_
     del world.agents.plugs["7"]
     world.agents.answers = [FenceAgentResult(None, "there is no agent")]
     assert not (await run_device_test(world, "ipmi")).succeeded
+
+
+@pytest.mark.parametrize(("agent", "name"), [("fence_virsh", "missing-as-off"), ("fence_azure_arm", "network_fencing")])
+async def test_parameter_with_which_an_agent_proves_nothing_is_refused(world, agent, name):
+    request = replace(GOOD, properties={"agent": agent}, parameters={name: "0"})
+    assert await refused(world, create(request)) == {"fence_agent_no_proof"}
+
+
+async def test_devices_that_do_not_count_are_named_in_the_status_and_can_be_changed(world):
+    await world.put((keys.SPEC_FENCE_DEVICE + "old", FenceDevice(name="old", agent="fence_dummy", plugs={"2": "1"})))
+    created = await run(world, create(replace(GOOD, properties={"agent": "fence_home_made"})))
+    changed = await run(world, lambda view, at: change_device(view, "old", FenceDeviceChange(plugs={"node1": "1"}), at))
+    assert [one.code for one in (*created.warnings, *changed.warnings)] == [
+        "fence_agent_unknown",
+        "fence_device_unsafe",
+    ]
+    problems = {(one.code, one.where) for one in cluster_status(world).problems}
+    assert {("fence_agent_unknown", "fence.ipmi"), ("fence_device_unsafe", "fence.old")} <= problems

@@ -29,8 +29,8 @@ SETUP = (
     "group create web --preferred node3,node1",
     "resource create address --group web --type ip_address --set address=127.0.1.50 --set network@node3=b",
     "resource set address --possible-owner node3 --possible-owner node2",
-    "fence create pdu-a --agent fence_twin --node node2=2 --node node3=3",
-    "fence create pdu-b --agent fence_twin --node node3=13",
+    "fence create pdu-a --agent fence_ipdu --node node2=2 --node node3=3",
+    "fence create pdu-b --agent fence_ipdu --node node3=13",
     "quorum set --lower-priority node3",
 )
 

@@ -113,7 +113,7 @@ def test_operator_can_reset_the_expulsion_limit_and_0_means_no_limit() -> None:
 def test_no_more_nodes_are_fenced_than_the_expulsion_limit_allows() -> None:
     cluster = made()
     plugs = {str(node): "7" for node in range(1, 6)}
-    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs=plugs))
+    cluster.put(keys.SPEC_FENCE_DEVICE + "pdu", FenceDevice(name="pdu", agent="fence_ipdu", plugs=plugs))
     said = PowerOffAttestation(kind="fenced", by="pdu", at="now")
     for node in (3, 4, 5):
         suspicion = SuspicionRecord(id=f"m{node}", author=1, epoch=1, attestation=said if node == 3 else None)

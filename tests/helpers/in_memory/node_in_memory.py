@@ -149,6 +149,9 @@ class NodeInMemory:
     async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         return PreflightResult(checks=self.checks.get(request.type, ()))
 
+    def request_device_check(self, name: str) -> None:
+        """Do nothing: a node in memory has no background tasks."""
+
     def request_readiness_check(self, groups: Collection[str]) -> float:
         """Store `self.readiness` as the result of the check, soon after the response."""
         self.checked_groups.append(tuple(sorted(groups)))

@@ -168,3 +168,26 @@ def test_nodes_have_no_ticket_after_they_have_left_the_model(pair: FencedCluster
         pair.scenario.cli(1, "quorum", "set", "node_majority", "--wait")
         assert not any("pair-ticket" in pair.execute(node, "ls", "/run/quorate") for node in ("node1", "node2"))
         pair.scenario.cli(1, "quorum", "set", "fenced_pair", "--wait")
+
+
+@pytest.mark.soak
+def test_reboot_starts_a_peer_that_it_has_powered_off_but_none_that_was_off(pair: FencedCluster) -> None:
+    def set_action(action: str) -> None:
+        for node in (1, 2):
+            pair.scenario.cli(1, "fence", "set", f"bmc{node}", "--action", action)
+        pair.until_cluster_had_its_chance("node1", "node2")
+
+    def boots(node: int) -> int:
+        return pair.devices.controllers[node].resets.count("On")
+
+    set_action("reboot")
+    before = boots(1), boots(2)
+    with watched(pair):
+        pair.lab.partition(1, 2)
+        until("node1 is powered on again", lambda: boots(1) == before[0] + 1, TIMEOUT_S)
+    with watched(pair):
+        pair.devices.power_off(2)
+        pair.until_answering("node1")
+        assert shown(pair.lab, "node", "show", "node2")["attestation"].endswith("it was off already")
+    assert boots(2) == before[1]
+    set_action("off")

@@ -13,17 +13,20 @@ import pytest
 from fakes.fencing_memory import MemoryAgents
 from fakes.store_memory import Fault, MemoryClient, MemoryStore
 from in_memory.task_context import GivenContext, logged
+from loop_clock import virtual_time
+from servers.vcenter import GUEST, running_vcenter
 
 from quorate.adapters.encryption import Keyring, generate_key
+from quorate.adapters.fencing import FenceAgentRunner
 from quorate.core.authority.messages import Peer, PeerObservation
 from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import DEFAULT_TIMINGS
 from quorate.core.fencing.schedule import FENCE_RETRY_INTERVAL_S, SELF_FENCE_GRACE_S
-from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s
+from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, fencing_delay_s, level_fingerprint
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.cluster.fencing import FenceDevice, FenceHistory
+from quorate.model.cluster.fencing import FOUND_OFF, FenceDevice, FenceHistory
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Delete, Put, WatchEvent
@@ -41,7 +44,7 @@ BAD = FenceAgentResult(1, "no answer")
 
 
 def device(name: str, plug: str = "7", **more: object) -> FenceDevice:
-    return FenceDevice(name=name, agent="fence_twin", plugs={"3": plug}, **more)
+    return FenceDevice(name=name, agent="fence_ipdu", plugs={"3": plug}, **more)
 
 
 @dataclass
@@ -193,7 +196,7 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
         keeper = made.keeper()
         called = made.agents.call
 
-        async def slow(agent: str, inputs: object, timeout_s: float) -> FenceAgentResult:
+        async def slow(agent: str, inputs: object, timeout_s: float, _: object) -> FenceAgentResult:
             await made.put((keys.member_key(3), MemberRecord(node=3, state="up", incarnation="3.a")))
             return await called(agent, inputs, timeout_s)
 
@@ -270,7 +273,9 @@ class SlowAgents(MemoryAgents):
     refused: int = 0
 
     @override
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> FenceAgentResult:
+    async def call(
+        self, agent: str, inputs: Mapping[str, str], timeout_s: float, secrets: object = ()
+    ) -> FenceAgentResult:
         if self.in_session:
             self.refused += 1
             return FenceAgentResult(1, "another user is logged in")
@@ -368,3 +373,85 @@ async def test_join_request_that_is_withdrawn_during_a_call_starts_no_second_cal
 
     await made.run(100, step)
     assert (made.view.authority.members[3].record.proof, requests, agents.refused) == ("fenced", [], 0)
+
+
+@pytest.mark.parametrize(
+    ("agent", "is_on", "actions"),
+    [
+        ("fence_ipdu", True, ["off", "on"]),
+        ("fence_ipdu", False, ["off"]),
+        ("fence_xvm", True, ["status", "off", "on"]),
+        ("fence_xvm", False, ["status", "off"]),
+    ],
+)
+async def test_reboot_powers_on_only_what_it_has_powered_off(agent, is_on, actions):
+    async with world(replace(device("pdu", action="reboot"), agent=agent)) as made:
+        made.agents.installed, made.agents.plugs["7"] = {agent}, is_on
+        assert await made.fence()
+        assert [call["action"] for call in made.agents.calls] == actions
+        assert power_off_attestation_of(made.view.authority.members[3].record).reason == ("" if is_on else FOUND_OFF)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("fence-agents")
+@pytest.mark.parametrize(
+    ("state", "is_fenced", "operations"),
+    [("SUSPENDED", False, []), ("POWERED_OFF", True, []), ("POWERED_ON", True, ["stop", "start"])],
+)
+async def test_real_agent_neither_resumes_a_suspended_guest_nor_proves_it_off(state, is_fenced, operations):
+    with running_vcenter(state) as vcenter:
+        settings = {"plugs": {"3": GUEST}, "parameters": vcenter.parameters, "action": "reboot", "retries": 0}
+        made = World(
+            (FenceDevice(name="vc", agent="fence_vmware_rest", **settings),), agents=FenceAgentRunner("/usr/sbin")
+        )
+        await made.begin()
+        assert (await made.fence(), vcenter.operations) == (is_fenced, operations), made.history
+    assert (power_off_attestation_of(made.view.authority.members[3].record) is not None) is is_fenced
+    assert is_fenced or "only suspended" in made.history.attempts[0].detail
+
+
+@pytest.mark.parametrize(
+    ("changes", "counts_after_test"),
+    [
+        ({"agent": "fence_home_made"}, True),
+        ({"agent": "fence_dummy"}, False),
+        ({"agent": "fence_virsh", "parameters": {"missing_as_off": "1"}}, False),
+    ],
+)
+async def test_stored_device_whose_agent_proves_nothing_is_not_called(changes, counts_after_test):
+    level = (device("a"), replace(device("b", "8"), **changes))
+    async with world(*level) as made:
+        made.agents.installed.add(changes["agent"])
+        assert not await made.fence()
+        assert made.agents.calls == []
+        await made.put((keys.fencing_history_key(3), FenceHistory(proven_ms={level_fingerprint(level, 3): 1})))
+        assert await made.fence() is counts_after_test
+
+
+class AgentThatNeedsTime(MemoryAgents):
+    needs_s: float = 0.0
+
+    @override
+    async def call(self, agent, inputs, timeout_s, secrets=()):
+        if inputs["action"] == "metadata":
+            defaults = {"login_timeout": 5, "power_timeout": 60, "shell_timeout": 500}
+            xml = "".join(f'<parameter name="{n}">\n<content default="{v}" /></parameter>' for n, v in defaults.items())
+            return FenceAgentResult(0, output=f'<parameter name="delay"><content /></parameter>{xml}')
+        await asyncio.sleep(min(self.needs_s, timeout_s))
+        return FenceAgentResult(0 if self.needs_s < timeout_s else None)
+
+
+@pytest.mark.parametrize(
+    ("needs_s", "settings", "is_fenced"),
+    [
+        (64, {}, True),
+        (66, {}, False),
+        (99, {"parameters": {"power-timeout": "100"}}, True),
+        (45, {"timeout_s": 40}, False),
+    ],
+)
+async def test_default_timeout_grows_to_what_the_agent_allows_itself(needs_s, settings, is_fenced):
+    made = World((device("cloud", retries=0, **settings),), agents=AgentThatNeedsTime(needs_s=needs_s))
+    await made.begin()
+    with virtual_time():
+        assert await made.fence() is is_fenced

@@ -17,16 +17,18 @@ from quorate.control.execution.change import (
     with_audit_record,
 )
 from quorate.control.execution.context import Context
+from quorate.control.execution.fence_agents import FenceCaller
 from quorate.control.execution.lookup import find_each, find_node, find_object
 from quorate.control.execution.read_context import cache_freshness
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.control.planner import change_object, with_properties
 from quorate.control.rules.fence_devices import parameter_problems
-from quorate.core.fencing.targets import agent_parameters, proven_levels, tested_form, untested_devices
+from quorate.core.fencing.targets import proven_levels, tested_form, untested_devices
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.cluster.fencing import (
+    FOUND_OFF,
     FenceDevice,
 )
 from quorate.model.cluster.nodes import NodeSpec
@@ -36,7 +38,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import unchanged_guard
 from quorate.model.security.secret_rule import is_secret_name
 from quorate.model.text.formatting import join_names
-from quorate.ports.fencing import FenceAgentResult
+from quorate.ports.fencing import STATUS_OFF, STATUS_ON, FenceAgentResult
 from quorate.ports.secret_keys import DecryptionError
 from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
@@ -144,7 +146,7 @@ def _device(view: ClusterView, device: FenceDevice) -> FenceDeviceView:
             succeeded=attempt.succeeded,
             duration_ms=attempt.duration_ms,
             by=node_name(view, attempt.by),
-            detail=attempt.detail,
+            detail=attempt.detail or (FOUND_OFF if attempt.was_off else ""),
         )
         for node, known in view.fence_histories.items()
         for attempt in known.record.attempts
@@ -171,30 +173,26 @@ async def run_device_test(context: Context, name: str) -> FenceTestResult:
     """
     view = context.view
     device = find_object(view, FENCE_DEVICE, name)
-    timeout_s = float(device.timeout_s)
     try:
-        secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
+        await in_thread(decrypt_secrets, device, context.secret_keys)
     except DecryptionError as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
-    result = await context.agents.call(device.agent, agent_parameters(device, secrets, 0, "", "monitor"), timeout_s)
+    caller = FenceCaller(context.agents, context.secret_keys)
+    result = await caller.call(device, 0, "", "monitor")
     checks = [FenceCheck(action="monitor", succeeded=result.status == 0, found=_result_text(result, "answers"))]
     for number in sorted(map(int, device.plugs)):
-        node = node_name(view, number)
-        result = await context.agents.call(
-            device.agent, agent_parameters(device, secrets, number, node, "status"), timeout_s
-        )
-        checks.append(_plug_check(view, number, result))
+        checks.append(_plug_check(view, number, await caller.call(device, number, node_name(view, number), "status")))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
         # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
-        inputs = agent_parameters(
-            replace(device, plugs={"0": NONEXISTENT_PLUG}), secrets, 0, NONEXISTENT_PLUG, "status"
-        )
-        if (await context.agents.call(device.agent, inputs, timeout_s)).status == 0:
+        wrong = replace(device, plugs={"0": NONEXISTENT_PLUG})
+        if (await caller.call(wrong, 0, NONEXISTENT_PLUG, "status")).status == STATUS_ON:
             found = "the agent ignores the plug, and would power off the wrong machine; create one device for each node"
             checks.append(FenceCheck(action="status", succeeded=False, found=found))
     # Some single-plug agents exit with 2 from "monitor" if the plug is off, so only the plug checks count.
     plugs_good = all(check.succeeded for check in checks[1:])
+    if not plugs_good:
+        context.request_device_check(device.name)
     return FenceTestResult(
         device=device.name,
         answered_by=node_name(view, context.node),
@@ -248,7 +246,7 @@ def untested_device_warnings(view: ClusterView) -> list[Problem]:
 def _plug_check(view: ClusterView, node: int, result: FenceAgentResult) -> FenceCheck:
     """Convert a fence agent's `status` result for `node` into a test result. "Off" for a running node is a failure."""
     name, member = node_name(view, node), view.authority.up().get(node)
-    if result.status != 2:
+    if result.status != STATUS_OFF:
         return FenceCheck(action="status", node=name, succeeded=result.status == 0, found=_result_text(result, "on"))
     if member is not None and member.record.suspicion is None:
         found = "off, but the node runs; check the plug and the address of the device"

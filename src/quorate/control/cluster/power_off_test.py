@@ -14,6 +14,7 @@ from quorate.core.fencing.targets import (
     fence_history_transaction,
     level_fingerprint,
     level_name,
+    untested_devices,
 )
 from quorate.core.quorum.quorum_health import keeps_quorum_without
 from quorate.core.quorum.vote_of_stopping_node import stop_requires_vote_removal
@@ -40,8 +41,10 @@ def request_power_off_test(
     problems = list(_obstacles(view, node, change_context.at_s))
     if str(node.node) not in device.plugs:
         problems.append(error("fence_device_lacks_node", where="node", device=device.name, node=node.name))
-    elif not level:
+    elif not level and any(one.level == device.level for one in untested_devices(view, node.node)):
         problems.append(error("fence_device_untested", where="node", device=device.name, nodes=node.name))
+    elif not level:
+        problems.append(error("fence_level_disabled", where="node", device=device.name, node=node.name))
     if problems:
         raise Refused(problems)
     # Heartbeats to and from the coordinator never pause, so the caller sees exactly when they end.

@@ -129,6 +129,11 @@ class Context(ReadContext, Protocol):
         """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
 
     @property
+    def request_device_check(self) -> Callable[[str], None]:
+        """A function that makes this node check the fence device with this name soon, and report the result."""
+        ...
+
+    @property
     def request_readiness_check(self) -> Callable[[Collection[str]], float]:
         """Return the function that makes this node check groups by id, and returns `ReadinessStatus.requested_s`."""
 

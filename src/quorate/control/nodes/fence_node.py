@@ -9,7 +9,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.context import Context
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.control.execution.lookup import find_node, find_or_refuse
-from quorate.core.fencing.targets import configured_levels, fence_action
+from quorate.core.fencing.targets import configured_levels, reboots
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
@@ -37,10 +37,19 @@ async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, 
     """Fence a node, trying each fencing level in turn. Return () on success, else one error for each level."""
     problems, caller = list[Problem](), FenceCaller(context.agents, context.secret_keys)
     for level in configured_levels(context.view, node.node):
+        was_off = False
         for device in level:
-            if why := (await caller.call(device, node.node, node.name, fence_action(level, device))).failure:
+            result = await caller.power_off(device, node.node, node.name, may_power_on=reboots(level))
+            if why := result.failure:
                 problems.append(error("fence_call_failed", where="node", device=device.name, node=node.name, why=why))
                 break
+            was_off |= result.was_off
         else:
+            if (
+                reboots(level)
+                and not was_off
+                and (why := (await caller.call(level[0], node.node, node.name, "on")).failure)
+            ):
+                return (error("fence_power_on_failed", where="node", device=level[0].name, node=node.name, why=why),)
             return ()
     return tuple(problems)

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import unknown_name_error
 from quorate.control.execution.read_context import ReadContext, cache_freshness
+from quorate.control.queries.emergency_checks import fence_check_warnings
 from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import to_reason_views
 from quorate.core.forecast.losses import LossForecast, predict_loss
@@ -135,6 +136,7 @@ def _preview_loss(context: ReadContext, lost: frozenset[int], of: str) -> Previe
         keeps_running=all_keep_running(current),
         further_losses=found.further,
         needs_proof=tuple(current.groups[group].record.name for group in found.missing_proof),
+        fence_problems=tuple(one.what for one in fence_check_warnings(current, lost)),
         commits_wait=tuple(current.groups[group].record.name for group in found.commits_wait),
     )
 

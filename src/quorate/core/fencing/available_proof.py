@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.fencing.required_proof import proof_level_on, required_proof_level
-from quorate.core.fencing.targets import fence_levels
+from quorate.core.fencing.targets import working_levels
 from quorate.core.fencing.watchdog_proof import has_watchdog
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.cluster.fencing import FenceDevice
@@ -18,7 +18,7 @@ def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
 def can_fence_automatically(view: ClusterView, node: int, level: ProofLevel) -> bool:
     """Return True if a fence device or a watchdog can stop `node` as reliably as `level` requires."""
     # A fence device gives the strongest proof, but it does not work without its password.
-    if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
+    if any(not any(missing_secrets(device) for device in level) for level in working_levels(view, node)):
         return True
     return level == "watchdog" and has_watchdog(view, node)
 

@@ -15,11 +15,12 @@ from quorate.core.authority.step_context import power_off_attestation_of
 from quorate.core.authority.timings import Timings
 from quorate.core.fencing.required_proof import groups_awaiting_fencing
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.emergency_checks import failed_checks
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
+from quorate.model.cluster.fence_agents import POWER_AGENTS
 from quorate.model.cluster.fencing import (
     POWER_OFF_TEST_TIMEOUT_S,
-    FenceAction,
     FenceAttempt,
     FenceDevice,
     FenceHistory,
@@ -45,10 +46,20 @@ class FenceTarget(LocalValue):
 def fence_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
     """Return the levels of devices whose success proves that the node is off.
 
-    If the node keeps running, no lease limits the damage of a wrong plug. So only proven levels count.
+    A level with an unknown agent counts only after its power-off test. So does every level if the node keeps running,
+    because then no lease limits the damage of a wrong plug.
     """
-    member = view.authority.members.get(node)
-    return proven_levels(view, node) if member and member.record.keeps_running else configured_levels(view, node)
+    member, proven = view.authority.members.get(node), proven_levels(view, node)
+    if member and member.record.keeps_running:
+        return proven
+    levels = configured_levels(view, node)
+    return tuple(level for level in levels if level in proven or all(one.agent in POWER_AGENTS for one in level))
+
+
+def working_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
+    """Return the levels that count, and whose devices pass their regular checks. The others are still called."""
+    failing = {one.subject.name for _, one in failed_checks(view) if one.subject.node == node and not one.says_off}
+    return tuple(level for level in fence_levels(view, node) if not any(d.name.casefold() in failing for d in level))
 
 
 def proven_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
@@ -83,10 +94,13 @@ def active_power_off_test(view: ClusterView, node: int, wall_s: float) -> PowerO
 def configured_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
     """Return the devices that can fence the node, by level; empty if no device can.
 
-    An untested device disables its whole level: the other devices of the level may cut only one power supply.
+    An untested or unsafe device disables its whole level: the other devices may cut only one power supply. A level
+    that has called the running node off is left out, too: it would succeed without switching anything.
     """
-    able = [known.record for known in view.fence_devices.values() if str(node) in known.record.plugs]
-    numbers = sorted({device.level for device in able} - {device.level for device in untested_devices(view, node)})
+    able = [known.record for _, known in sorted(view.fence_devices.items()) if str(node) in known.record.plugs]
+    disabled = {device.level for device in untested_devices(view, node)} | {d.level for d in able if d.unsafe_setting}
+    wrong = {one.subject.name for _, one in failed_checks(view) if one.subject.node == node and one.says_off}
+    numbers = sorted({device.level for device in able if device.name.casefold() not in wrong} - disabled)
     return tuple(
         tuple(sorted((device for device in able if device.level == number), key=lambda device: device.name))
         for number in numbers
@@ -160,12 +174,12 @@ def fencing_delay_s(view: ClusterView, target: FenceTarget, timings: Timings) ->
     return timings.lease_s if blocked_pairs else 2 * timings.store_commit_timeout_s
 
 
-def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
-    """Return the action for a fence device: the configured one, or "off" if `level` has several devices.
+def reboots(level: FenceLevel) -> bool:
+    """Return True if the level powers the node on again, provided that it has not found the node off.
 
-    A node with two power supplies must lose both at once. Power-cycling them in turn would never turn the node off.
+    A level with several devices never does. Two callers could then leave one power supply on at any time.
     """
-    return device.action if len(level) == 1 else "off"
+    return len(level) == 1 and level[0].action == "reboot"
 
 
 def still_needs_fencing(view: ClusterView, target: FenceTarget) -> bool:

@@ -16,7 +16,7 @@ from quorate.core.fencing.required_proof import fencing_shortfall
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastBaseline, ForecastStep, Prediction, predict
 from quorate.core.membership.expulsion_limit import remaining_expulsions
-from quorate.core.membership.keep_running import has_proven_device, nodes_that_keep_running
+from quorate.core.membership.keep_running import nodes_that_keep_running
 from quorate.core.quorum.quorum_health import can_renew_without_store, failure_tolerance_without, keeps_quorum_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
@@ -59,7 +59,9 @@ def predict_loss(
     lost_voters = tuple(sorted(set(lost)))
     may_fence = remaining_expulsions(view, decision_time.wall_s) != 0
     unfenced = {
-        n for n in nodes_that_keep_running(view) & {*lost_voters} if not (may_fence and has_proven_device(view, n))
+        n
+        for n in nodes_that_keep_running(view) & {*lost_voters}
+        if not (may_fence and can_fence_automatically(view, n, "fenced"))
     }
     is_pair = view.quorum_spec.model == "fenced_pair"
     keeps = not needs_majority or (keeps_quorum_without(view, lost_voters) and not (is_pair and unfenced))

@@ -9,6 +9,7 @@ import re
 from typing import Final, Literal
 
 from quorate.model.base import Value
+from quorate.model.cluster.fence_agents import AGENTS_WITHOUT_POWER_OFF, PACEMAKER_ONLY_AGENTS, unsafe_parameter
 from quorate.model.security.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
@@ -16,21 +17,11 @@ FenceAction = Literal["off", "reboot"]
 RESERVED_AGENT_PARAMETERS: Final = {"action", "option", "plug", "port", "nodename"}
 """Parameters that the cluster itself passes to a fence agent, and that users therefore cannot set."""
 
-PACEMAKER_ONLY_AGENTS: Final = {
-    "fence_scsi",
-    "fence_mpath",
-    "fence_sbd",
-    "fence_watchdog",
-    "fence_compute",
-    "fence_evacuate",
-}
-"""Agents that rely on Pacemaker for unfencing, or for running other services."""
-AGENTS_WITHOUT_POWER_OFF: Final = {
-    *("fence_kdump", "fence_heuristics_ping", "fence_ack_manual"),
-    *("fence_brocade", "fence_cisco_mds", "fence_sanbox2", "fence_ifmib"),
-}
-"""Agents that can succeed without powering off the machine."""
+FOUND_OFF: Final = "it was off already"
+"""The reason in the attestation of a level that had nothing to switch."""
 
+DEFAULT_CALL_TIMEOUT_S: Final = 30
+MAX_CALL_TIMEOUT_S: Final = 600
 POWER_OFF_TEST_TIMEOUT_S: Final = 900.0
 """How long a node has to return after a power-off test. A large server needs 10 minutes to boot."""
 
@@ -69,8 +60,17 @@ class FenceDevice(Value, frozen=True, kw_only=True):
     delay_ms: int = 0
     """Delay before the first call of the fence agent. A node that returns during it is not fenced."""
     retries: int = 1
-    timeout_s: int = 30
-    """Timeout for one call of the fence agent. A slower agent is killed, and the call counts as failed."""
+    timeout_s: int = DEFAULT_CALL_TIMEOUT_S
+    """Timeout for one call of the fence agent. A slower agent is killed, and the call counts as failed. To switch the
+    power, the default grows to what the agent allows itself."""
+
+    @property
+    def unsafe_setting(self) -> str:
+        """The agent, with its parameter if that is to blame, if it can succeed while the node runs. Else empty."""
+        if self.agent in PACEMAKER_ONLY_AGENTS | AGENTS_WITHOUT_POWER_OFF:
+            return self.agent
+        name = unsafe_parameter(self.agent, (*self.parameters, *self.secrets))
+        return name and f"{self.agent} with {name}"
 
 
 class FenceAttempt(Value, frozen=True, kw_only=True):
@@ -84,6 +84,10 @@ class FenceAttempt(Value, frozen=True, kw_only=True):
     by: int
     """The number of the node that called the agent."""
     detail: str = ""
+    was_off: bool = False
+    """True if the device has found the node off. Such a node is never powered on: it could be a saved guest."""
+    incarnation: str = ""
+    """The node's incarnation at the time of the call."""
 
 
 class PowerOffTest(Value, frozen=True, kw_only=True):

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Final, get_args
 
 from quorate.model.cluster.checks import CheckSpec
-from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.fencing import MAX_CALL_TIMEOUT_S, FenceDevice
 from quorate.model.common_properties.builders import DESCRIPTION_PROPERTY, PropertySchema, settable_property
 from quorate.model.monitoring.alerts import AlertMode, AlertReceiver
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
@@ -39,7 +39,8 @@ FENCE_DEVICE_SCHEMA: Final = PropertySchema("fence_device", (
     device_property("delay_ms", "", "delay before the first call; a node that returns during it is not fenced",
         0, 60_000, "ms"),
     device_property("retries", "", "further calls of the agent after a failure", 0, 10),
-    device_property("timeout_s", "", "timeout for one call of the agent", 1, 600, "s"),
+    device_property("timeout_s", "", "timeout for one call of the agent; the default grows if the agent needs more",
+        1, MAX_CALL_TIMEOUT_S, "s"),
     _MANAGED_BY,
 ))
 

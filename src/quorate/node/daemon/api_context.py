@@ -88,6 +88,7 @@ class ApiContext:
         self.control = hosts.control
         self.newest_witness_log = WitnessLogPositionFile(context.file_paths.seen_witness_log).newest
         self.check_node = PreflightRunner(owns_machine=context.file_paths.owns_machine).run
+        self.request_device_check: Callable[[str], None] = lambda _: None
         self.request_readiness_check: Callable[[Collection[str]], float] = lambda _: 0.0
         """The background tasks replace it, before the API starts."""
         self.stranded_pair: Callable[[], StrandedPair | None] = lambda: None

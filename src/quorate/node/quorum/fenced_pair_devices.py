@@ -10,10 +10,10 @@ from typing import Final
 from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.pair_waits import STATUS_INTERVAL_S, FenceWait
-from quorate.core.fencing.targets import MAX_RECORDED_FENCE_ATTEMPTS, FenceLevel, fence_action, level_name
+from quorate.core.fencing.targets import MAX_RECORDED_FENCE_ATTEMPTS, FenceLevel, level_name, reboots
 from quorate.core.quorum.fenced_pair import is_paired
 from quorate.model.cluster.fenced_pair import FencePlan, PairTicket, SurvivorRecord
-from quorate.model.cluster.fencing import FenceAttempt
+from quorate.model.cluster.fencing import FOUND_OFF, FenceAttempt, FenceDevice
 from quorate.model.cluster.membership import PowerOffAttestation
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
@@ -21,12 +21,11 @@ from quorate.node.context import NodeContext
 from quorate.node.fence_attempts import attempt_fencing, record_fence_attempt
 from quorate.node.log import log
 from quorate.node.quorum.fenced_pair_state import PairState
+from quorate.ports.fencing import STATUS_OFF, STATUS_ON
 from quorate.runtime.clock import boot_time_s
 
 POLL_INTERVAL_S: Final = 0.05
 MONITOR_INTERVAL_S: Final = 60.0
-STATUS_ON, STATUS_OFF = 0, 2
-"""The exit statuses of a fence agent's action `status`."""
 NO_PROVEN_DEVICE: Final = "no fence device has passed a power-off test"
 
 
@@ -40,6 +39,7 @@ class PairFencer:
         self.lacks_majority = False
         """True while this node's etcd member runs as one of two voters, and has no leader."""
         self.powered_off: tuple[str, SurvivorRecord] | None = None
+        self._to_power_on: FenceDevice | None = None
         self._faults: dict[str, str] = {}
         """The last failure of each level of devices, by its name."""
         self._attempts = deque[tuple[int, FenceAttempt]](maxlen=MAX_RECORDED_FENCE_ATTEMPTS)
@@ -110,10 +110,13 @@ class PairFencer:
         """Call each level until one succeeds. Return () then, else an error for each level."""
         peer, incarnations, problems = self.peer, self._known_incarnations(), list[Problem]()
         for level in levels:
+            was_off = True
             for device in level:
                 await asyncio.sleep(device.delay_ms / 1000)
-                action = fence_action(level, device)
-                attempt = await attempt_fencing(self._context, self._caller, device, (peer.node, peer.name), action)
+                attempt = await attempt_fencing(
+                    self._context, self._caller, device, (peer.node, peer.name), "off", may_power_on=reboots(level)
+                )
+                was_off &= attempt.was_off
                 self._attempts.append((peer.node, attempt))
                 if not attempt.succeeded:
                     problems.append(
@@ -122,8 +125,12 @@ class PairFencer:
                     log.warning("fenced pair", detail=problems[-1].what)
                     break
             else:
-                at = self._context.wall_time()
-                proof = PowerOffAttestation(kind="fenced", by=level_name(level), at=at, on_request=on_request)
+                # The proof cancels this task, and must not wait for the boot. So `monitor` powers the peer on.
+                self._to_power_on = level[0] if reboots(level) and not was_off else None
+                at, reason = self._context.wall_time(), FOUND_OFF if was_off else ""
+                proof = PowerOffAttestation(
+                    kind="fenced", by=level_name(level), at=at, reason=reason, on_request=on_request
+                )
                 self.powered_off = ticket.id, SurvivorRecord(attestation=proof, incarnations=incarnations)
                 log.warning("fenced pair", detail=f"{peer.name} was fenced by {proof.by}")
                 return ()
@@ -150,10 +157,13 @@ class PairFencer:
         return is_on
 
     async def monitor(self) -> None:
-        """Query the peer's devices regularly, so that the status shows a fault in time. Never returns."""
+        """Finish reboots, and query the peer's devices, so that the status shows a fault in time. Never returns."""
         checked, due_at = FencePlan().levels, 0.0
         while True:
             await self._context.wait_for_next_check(STATUS_INTERVAL_S)
+            if (device := self._to_power_on) is not None:
+                self._to_power_on, peer = None, (self.peer.node, self.peer.name)
+                self._attempts.append((peer[0], await attempt_fencing(self._context, self._caller, device, peer, "on")))
             if self.lacks_majority:
                 due_at = 0.0
             elif self._plan.levels != checked or boot_time_s() >= due_at:

@@ -48,7 +48,7 @@ objects() {
   q node set node1 site=north description=first
   q network set a --description 'switch 1'
   q node check create gateway command:/bin/true --user nobody --interval 1min
-  q fence create power --agent fence_dummy --node node3=3 --set status_file=$shared/power --secret-file "password=$hush"
+  q fence create power --agent fence_redfish --node node3=3 --set ip=127.0.0.1 --set ipport=9 --secret-file "password=$hush"
   q alert create script --command /bin/true --user nobody --severity error --kind incident --kind instances_missing
   q alert create mail --mail ops@example.org --server 127.0.0.1:9 --user ops --secret-file "password=$hush"
   q user certificate bob --role viewer --directory $files/bob

@@ -77,7 +77,8 @@ def list_devices(session: Session, name: str | None) -> None:
     type=click.Choice(["off", "reboot"]),
     default="off",
     show_default=True,
-    help="What the device does with an unreachable node: power it off, or reboot it.",
+    help="What the device does with an unreachable node: power it off, or off and on again. A node that was off "
+    "already stays off.",
 )
 @click.option(
     "--level",
@@ -105,9 +106,7 @@ def list_devices(session: Session, name: str | None) -> None:
     "--call-timeout",
     "call_timeout_s",
     type=QuantityType("s"),
-    default="30s",
-    show_default=True,
-    help="Timeout of one call of the fence agent.",
+    help="Timeout of one call of the fence agent. The default, 30s, grows if the agent allows itself more.",
 )
 @modifying_command
 def create(
@@ -228,8 +227,9 @@ def try_fence_device(session: Session, name: str, node: str | None, yes: bool) -
 
     After `quorate node replace`, a device counts for the node only when it has passed this test.
 
-    Only --power-off cuts the power. It tests all devices of the same level together. A fenced pair and
-    without_majority=keep_running need it once for each node. Drain the node first.
+    Only --power-off cuts the power. It tests all devices of the same level together. A fenced pair,
+    without_majority=keep_running and an agent that Quorate does not know need it once for each node. Drain the node
+    first.
 
     \b
     Examples:

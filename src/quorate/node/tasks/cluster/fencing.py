@@ -12,23 +12,24 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from functools import partial
+from typing import Literal
 
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.fencing.schedule import FenceSchedule
 from quorate.core.fencing.targets import (
     FenceLevel,
     FenceTarget,
-    fence_action,
     fence_levels,
     fence_success_transaction,
     level_name,
     may_call_fence_agent,
+    reboots,
     still_needs_fencing,
 )
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode
-from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
+from quorate.model.cluster.fencing import FOUND_OFF, FenceAttempt, FenceDevice
 from quorate.model.cluster.membership import MemberRecord, PowerOffAttestation
 from quorate.model.messages.message import with_node_prefix
 from quorate.node.context import NodeContext
@@ -92,9 +93,12 @@ class FencingTask:
 
     async def _try_levels(self, target: FenceTarget) -> bool:
         for level in fence_levels(self._view, target.node):
-            if await self._try_level(target, level):
-                by = level_name(level)
-                await self._record_fenced(target, by)
+            if attempts := await self._try_level(target, level):
+                by, was_off = level_name(level), all(one.was_off for one in attempts)
+                async with asyncio.TaskGroup() as tasks:  # neither the proof nor the boot waits for the other
+                    if reboots(level) and not was_off:
+                        tasks.create_task(self._call(target, level[0], "on"))
+                    await self._record_fenced(target, by, FOUND_OFF if was_off else "")
                 log.info("fencing", detail=f"node {node_name(self._view, target.node)} was fenced by {by}")
                 return True
             if not still_needs_fencing(self._view, target):
@@ -108,18 +112,21 @@ class FencingTask:
         log.info("fencing", detail=f"no fence device confirmed that {with_node_prefix(name)} is off; {rest}")
         return False
 
-    async def _try_level(self, target: FenceTarget, level: FenceLevel) -> bool:
+    async def _try_level(self, target: FenceTarget, level: FenceLevel) -> list[FenceAttempt]:
+        """Return the successful call of each device; empty if the level has failed."""
+        attempts = list[FenceAttempt]()
         for device in level:
             if device.delay_ms:
                 await asyncio.sleep(device.delay_ms / 1000)
             for _ in range(1 + device.retries):
                 if not await self._must_still_be_fenced(target):
-                    return False
-                if await self._call(target, device, fence_action(level, device)):
+                    return []
+                if (attempt := await self._call(target, device, "off", may_power_on=reboots(level))).succeeded:
+                    attempts.append(attempt)
                     break
             else:
-                return False
-        return True
+                return []
+        return attempts
 
     async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
         """Return True if a direct read of etcd confirms that the target node must still be fenced.
@@ -135,19 +142,23 @@ class FencingTask:
             return False
         return record is not None and may_call_fence_agent(self._view, record, target, self._context.heard())
 
-    async def _call(self, target: FenceTarget, device: FenceDevice, action: FenceAction) -> bool:
+    async def _call(
+        self, target: FenceTarget, device: FenceDevice, action: Literal["off", "on"], *, may_power_on: bool = False
+    ) -> FenceAttempt:
         self._called.add(target)
         node = target.node, node_name(self._view, target.node)
-        attempt = await attempt_fencing(self._context, self._caller, device, node, action, self._now)
-        if attempt.succeeded:  # the history is written later, after the proof
+        attempt = await attempt_fencing(
+            self._context, self._caller, device, node, action, self._now, may_power_on=may_power_on
+        )
+        if attempt.succeeded or action == "on":  # the history is written later, after the proof
             self._unrecorded.append((target.node, attempt))
         else:
             await record_fence_attempt(self._context, target.node, attempt)
-        return attempt.succeeded
+        return attempt
 
-    async def _record_fenced(self, target: FenceTarget, by: str) -> None:
+    async def _record_fenced(self, target: FenceTarget, by: str, reason: str) -> None:
         """Record that the node is powered off. Retry until the write succeeds, because failovers may wait for it."""
-        attestation = PowerOffAttestation(kind="fenced", by=by, at=self._context.wall_time())
+        attestation = PowerOffAttestation(kind="fenced", by=by, at=self._context.wall_time(), reason=reason)
         while (decided := fence_success_transaction(self._view, target, attestation))[1]:
             try:
                 if (await self._store.commit(*decided)).succeeded:

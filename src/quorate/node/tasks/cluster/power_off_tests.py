@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Final
+from typing import Final, Literal
 
 from quorate.control.execution.fence_agents import FenceCaller
 from quorate.core.authority.messages import PeerObservation
@@ -16,7 +16,6 @@ from quorate.core.fencing.targets import (
     FenceLevel,
     active_power_off_test,
     configured_levels,
-    fence_action,
     fence_history,
     fence_history_transaction,
     level_fingerprint,
@@ -98,7 +97,8 @@ class PowerOffTestTask:
         ended_at = boot_time_s()
         await asyncio.sleep(2 * context.membership.timings.suspicion_s)
         last_at = max(one.at for one in self._heartbeats(node) if one.boot_id in boots)
-        on = await self._call(node, level, "on")  # also after a failure: another machine may be off
+        # Also after a failure, because another machine may be off. But what was off before may be a saved guest.
+        on = await self._call(node, tuple(one for one, call in zip(level, off, strict=True) if not call.was_off), "on")
         for attempt in (*off, *on):
             await record_fence_attempt(context, node, attempt)
         if failed := next((one for one in (*off, *on) if not one.succeeded), None):
@@ -114,7 +114,7 @@ class PowerOffTestTask:
             return bool(heard) and (self._is_refused(node) or bool(member and member.record.boot_id in heard))
 
         await self._until(is_back, POWER_OFF_TEST_TIMEOUT_S - 2 * PREPARATION_TIMEOUT_S, "the node has not returned")
-        return sum(one.duration_ms for one in (off + on if fence_action(level, level[0]) == "reboot" else off))
+        return sum(one.duration_ms for one in off)
 
     def _is_refused(self, node: int) -> bool:
         """Return True if the node asks to join, but will not be admitted soon, for example in a quarantine."""
@@ -125,9 +125,12 @@ class PowerOffTestTask:
     def _heartbeats(self, node: int) -> list[PeerObservation]:
         return [one for one in self._context.heard() if one.peer.node == node]
 
-    async def _call(self, node: int, level: FenceLevel, action: str) -> list[FenceAttempt]:
+    async def _call(self, node: int, level: FenceLevel, action: Literal["off", "on"]) -> list[FenceAttempt]:
         target = node, node_name(self._view, node)
-        return [await attempt_fencing(self._context, self._caller, device, target, action) for device in level]
+        return [
+            await attempt_fencing(self._context, self._caller, device, target, action, may_power_on=True)
+            for device in level
+        ]
 
     async def _until(self, condition: Callable[[], bool], timeout_s: float, otherwise: str) -> None:
         try:
