@@ -221,7 +221,7 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
     page, dialog = window.page, window.page.get_by_role("dialog")
     await make_group(window.world, "second")
     await make_resource(window.world, "spare", "second")
-    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_twin"})
+    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_ipdu"})
     await run(window.world, lambda view, context: create_device(view, device, True, context))
     suspicion = SuspicionRecord(id="m", author=1, epoch=1)
     now_s = window.world.wall_time_s()
@@ -294,7 +294,7 @@ async def test_fence_device_is_added_from_the_menu(window: Window) -> None:
     page, dialog = window.page, window.page.get_by_role("dialog")
     for words in ("Settings", "Fence devices", "Add a fence device…"):
         await page.get_by_role("link", name=words).click()
-    for name, text in (("name", "pdu"), ("agent", "fence_twin"), ("plug:node2", "7")):
+    for name, text in (("name", "pdu"), ("agent", "fence_ipdu"), ("plug:node2", "7")):
         await dialog.locator(f"[name='{name}']").fill(text)
     await dialog.get_by_role("button", name="Add a fence device").click()
     await expect(page.get_by_role("row", name="pdu")).to_contain_text("node2")

@@ -55,7 +55,7 @@ async def test_every_dialog_offers_a_command_that_the_command_line_accepts(brows
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     await add_past(browser.world)
-    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_twin"})
+    device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_ipdu"})
     await run(browser.world, lambda view, context: create_device(view, device, True, context))
     check = NewCheck(name="gateway", properties={"targets": ["ping://192.0.2.1"]})
     await run(browser.world, lambda view, context: create_check(view, check, context))

@@ -246,12 +246,12 @@ def test_entry_of_a_list_keeps_its_comma_when_another_entry_is_added() -> None:
 
 async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Browser) -> None:
     agents = admin.world.agents
-    given = {"name": "pdu", "agent": "fence_twin", "plug:node2": "7", "parameters": "ip=a x=1", "password": "hush-hush"}
+    given = {"name": "pdu", "agent": "fence_ipdu", "plug:node2": "7", "parameters": "ip=a x=1", "password": "hush-hush"}
     wrong = await look(admin, "/fencing/add", {**given, "parameters": "passwd=1"})
     assert "looks like a secret" in wrong.text
     assert "such as 5 s" in (await look(admin, "/fencing/add", {**given, "delay_ms": "soon"})).text
     shown = await confirm(admin, "/fencing/add", {**given, "level": "2"})
-    assert "pdu --node node2=7 --agent fence_twin --level 2 --set ip=a --set x=1 --secret-file password=FILE" in shown
+    assert "pdu --node node2=7 --agent fence_ipdu --level 2 --set ip=a --set x=1 --secret-file password=FILE" in shown
 
     async def try_it() -> str:
         await admin.http.post("/fencing/test", data={**await admin.form("/fencing/add"), "device": "pdu"}, headers=OWN)

@@ -41,13 +41,13 @@ KindName = Literal[
 """The kinds of objects that an administrator configures. `model.kinds` describes them."""
 
 StatusKind = Literal[
-    "adapters", "keys", "lapses", "metrics", "paths", "probes", "quorum", "readiness", "servers", "software", "store",
-    "types", "units", "watchdog",
+    "adapters", "emergency", "keys", "lapses", "metrics", "paths", "probes", "quorum", "readiness", "servers",
+    "software", "store", "types", "units", "watchdog",
 ]  # fmt: skip
 """The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, lease expiries
 and stalls (`lapses`), its metrics endpoint, reachable nodes per network (`paths`), probes of virtual IPs, quorum
 storage, readiness, software, its etcd member (`store`), unusable resource types, systemd units of resources, servers
-that run outside the cluster, and its watchdog."""
+that run outside the cluster, its watchdog, and its checks of fence devices and alert receivers (`emergency`)."""
 HEARTBEAT_PATHS_SUFFIX = "/paths"
 """Suffix of the status key under which a node reports whose heartbeats it receives."""
 NAME_INDEX = "name/"

@@ -33,6 +33,7 @@ IN_STORE = {
     "fact/*/replica/*": "ReplicaStatus ReplicaFact",
     "fact/*/check/*": "CheckReport",
     "fact/*/adapters": "NodeAdaptersStatus AdaptersFact",
+    "fact/*/emergency": "EmergencyChecksStatus",
     "fact/*/keys": "KeyRotationProgress KeyFact",
     "fact/*/lapses": "LeaseExpiryStatus LapsesFact",
     "fact/*/metrics": "MetricsEndpoint",

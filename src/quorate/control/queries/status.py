@@ -31,6 +31,7 @@ from quorate.control.queries.blocked_actions import (
     suspended_failover_problems,
     unmanaged_server_problems,
 )
+from quorate.control.queries.emergency_checks import emergency_problems
 from quorate.control.queries.failures import outage_problems, resource_failure_warnings
 from quorate.control.queries.heartbeats import heartbeat_interval_views
 from quorate.control.queries.keep_running import keep_running_problems
@@ -245,7 +246,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("record_damaged", where=key, record=key, why=why))
     found += _forecast_problems(view, context.wall_time_s())
     found += pending_fencing_problems(view)
-    found += fence_secret_warnings(view) + untested_device_warnings(view)
+    found += fence_secret_warnings(view) + untested_device_warnings(view) + emergency_problems(view)
     found += failed_stop_problems(view)
     found += type_version_warnings(view)
     found += failed_check_warnings(view)

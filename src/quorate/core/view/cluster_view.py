@@ -30,6 +30,7 @@ from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.history.planned_moves import PlannedMoves
 from quorate.model.kinds import NODE, Kind, kind_of, kind_of_key, name_of
 from quorate.model.monitoring.alerts import Alert, AlertReceiver
+from quorate.model.monitoring.emergency_checks import EmergencyChecksStatus
 from quorate.model.monitoring.incident import Incident
 from quorate.model.monitoring.service_probes import ServiceProbesStatus
 from quorate.model.quorum.configuration import (
@@ -123,6 +124,7 @@ _STATUS_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = 
     "servers": lambda view, node, record: record.put(view.servers, int(node), UnmanagedServersStatus),
     "types": lambda view, node, record: record.put(view.types, int(node), ResourceTypesStatus),
     "probes": lambda view, node, record: record.put(view.service_probes, int(node), ServiceProbesStatus),
+    "emergency": lambda view, node, record: record.put(view.emergency_checks, int(node), EmergencyChecksStatus),
     "store": lambda view, node, record: record.put(view.store_members, int(node), EtcdMemberStatus),
     "keys": lambda view, node, record: record.put(view.key_statuses, int(node), KeyRotationProgress),
 }
@@ -180,6 +182,7 @@ class ClusterView:
         (`core.eligibility.checks`)."""
         self.fence_devices: dict[str, Versioned[FenceDevice]] = {}
         self.fence_histories: dict[int, Versioned[FenceHistory]] = {}
+        self.emergency_checks: dict[int, Versioned[EmergencyChecksStatus]] = {}
         self.fault_domains: Versioned[FaultDomainTree] | None = None
         self.node_intents: dict[int, Versioned[NodeIntent]] = {}
         self.groups: dict[str, Versioned[GroupSpec]] = {}

@@ -27,6 +27,12 @@ PROBLEMS: Final[Messages] = {
         cause="The settings of the receiver are wrong, or the way to it is blocked.",
         remedy="correct the settings of the receiver, or let the node reach it",
     ),
+    "alert_receiver_fails": Message(
+        "alerts do not reach {receiver}: {why}",
+        cause="The last message to this receiver has failed, or the regular check, which sends nothing.",
+        remedy="repair the receiver, or correct it with `quorate alert set {receiver!q}`; then run: quorate alert test "
+        "{receiver!q}",
+    ),
     "alert_secret_form": Message(
         "the secret {secret} must be {form}",
         cause="No alert could be sent with this value. It is secret, so it is not shown.",

@@ -103,9 +103,10 @@ PROBLEMS: Final[Messages] = {
     "fence_agent_no_proof": Message(
         "{agent} can report success while the node still runs",
         cause="Quorate takes the success of a fence agent as proof that the node is off. This agent only closes the "
-        "way to a disk, tests something, or needs services of Pacemaker. So a group could run on two nodes.",
-        remedy="use an agent that switches the power, or a watchdog; to let a disk refuse other nodes, set "
-        "reservation=required for its resource",
+        "way to a disk or a network, tests something, calls a machine off that it cannot find, or needs services of "
+        "Pacemaker. So a group could run on two nodes.",
+        remedy="leave out the parameter, if one is named; else use an agent that switches the power, or a watchdog; to "
+        "let a disk refuse other nodes, set reservation=required for its resource",
     ),
     "fence_agent_missing": Message(
         "the fence agent {agent} is not installed on the node that handles this request",
@@ -143,6 +144,16 @@ PROBLEMS: Final[Messages] = {
         "fence device {device} did not power off {node!n}: {why}",
         cause="The fence agent has failed, or has not responded in time. The machine may still run.",
         remedy="test the device: quorate fence test {device!q}",
+    ),
+    "fence_power_on_failed": Message(
+        "fence device {device} did not power {node!n} on again: {why}",
+        cause="The device has the action reboot. It has powered the node off, and then its agent has failed.",
+        remedy="power the machine on yourself",
+    ),
+    "fence_level_disabled": Message(
+        "fence device {device} cannot be tested, because its level does not count for {node!n}",
+        cause="A device of this level can report success while the node runs, or calls the running node off.",
+        remedy="see which device it is: quorate status",
     ),
     "fence_of_own_node": Message(
         "{node!n} cannot fence itself",

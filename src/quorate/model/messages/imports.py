@@ -110,12 +110,6 @@ PROBLEMS: Final[Messages] = {
         "this node. A part of a level would not prove that the node is off.",
         remedy="add the devices of this level to the file, each with its plugs and the same level",
     ),
-    "import_fence_monitor": Message(
-        "fence device {name} will not be tested regularly",
-        cause="Pacemaker calls the monitor operation of the device. Quorate calls a device only to fence a node, or "
-        "on request.",
-        remedy="run this command regularly, for example as a scheduled job: quorate fence test {name!q}",
-    ),
     "import_fence_needs_pacemaker": Message(
         "fence device {name} was not carried over, because {agent} needs more of Pacemaker",
         cause="Pacemaker lets nodes in again after such a fencing (unfencing), or runs other services for the agent.",
@@ -123,7 +117,7 @@ PROBLEMS: Final[Messages] = {
     ),
     "import_fence_no_power": Message(
         "fence device {name} was not carried over, because {agent} does not power off a machine",
-        cause="The agent only waits for a crash dump, tests something, or closes a port of a switch. Quorate takes the "
+        cause="The agent only waits for a crash dump, tests something, closes a port, or guesses. Quorate takes the "
         "success of a device as proof that the node is off.",
         remedy="use a device that switches the power, or a watchdog. Such a device can interrupt a crash dump",
     ),

@@ -99,6 +99,41 @@ PROBLEMS: Final[Messages] = {
         "do not help against such a cause, and interrupt even more groups.",
         remedy="find out why so many nodes fail. Then resume failover: quorate cluster resume-failover",
     ),
+    "fence_agent_unknown": Message(
+        "fence device {device} does not count for {nodes} before a power-off test, because {agent} is not known to "
+        "cut the power",
+        cause="Some agents report success without powering the machine off. The device is not called until the test "
+        "has shown that this one does.",
+        remedy="for each of these nodes, run on another one: quorate node drain {node!q} --wait; quorate fence test "
+        "{device!q} --power-off {node!q}; quorate node resume {node!q}",
+    ),
+    "fence_check_failed": Message(
+        "fence device {device} fails its check for {nodes}, from {callers}: {why}",
+        cause="The nodes regularly ask each device for the state of its plugs. A call to power off would probably "
+        "fail, too. The check is repeated every minute.",
+        remedy="repair the device, or correct its settings with `quorate fence set {device!q}`; then run: quorate "
+        "fence test {device!q}",
+    ),
+    "fence_device_says_off": Message(
+        "fence device {device} calls a running node off: {nodes}. That is no proof for such a node",
+        cause="The plug or the address is wrong, or the guest has moved to another host. The device would report "
+        "success without switching anything. Its level counts only if another of its devices sees the node as on.",
+        remedy="correct the plug or the address with `quorate fence set {device!q}`; then run: quorate fence test "
+        "{device!q}",
+    ),
+    "fence_device_unsafe": Message(
+        "fence device {device} and its level do not count, because {agent} can report success while the node "
+        "still runs",
+        cause="An earlier release has accepted this device. It is never called.",
+        remedy="remove the parameter, if one is named, or choose another agent, with `quorate fence set {device!q}`; "
+        "or delete the device: quorate fence delete {device!q}",
+    ),
+    "node_found_off": Message(
+        "{node!n} was off already when it was fenced; if its guest is only saved, it must not resume",
+        cause="Most fence agents call a saved or hibernated guest off. If it resumes, it can write old data to a disk "
+        "that has no reservation.",
+        remedy="discard any saved memory of the guest, then boot it",
+    ),
     "fence_device_missing": Message(
         "group {group} requires the proof 'fenced', but no fence device can power off {nodes}. If a node "
         "without a fence device fails, an operator must confirm that the node is off",

@@ -48,6 +48,7 @@ from quorate.node.tasks.monitoring.alerts import AlertTask
 from quorate.node.tasks.monitoring.availability import AvailabilityTask
 from quorate.node.tasks.monitoring.checks import NodeCheckTask
 from quorate.node.tasks.monitoring.disk_space import DiskSpaceTask
+from quorate.node.tasks.monitoring.emergency_checks import EmergencyCheckTask
 from quorate.node.tasks.monitoring.incidents import IncidentTask
 from quorate.node.tasks.monitoring.local_alerts import LocalAlertTask
 from quorate.node.tasks.monitoring.machine_load import sample_load
@@ -111,6 +112,8 @@ class BackgroundTasks:
             context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.trigger
         )
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
+        self.emergency_checks = EmergencyCheckTask(context, FenceCaller(api.agents, api.secret_keys), api.alert_sender)
+        api.request_device_check = self.emergency_checks.request
         self.alerts = AlertTask(context, api.alert_sender, api.secret_keys, self._read_problems, api.entropy)
         self.compaction = CompactionTask(context)
         self.local_alerts = LocalAlertTask(
@@ -226,6 +229,7 @@ class BackgroundTasks:
             "saved interruptions": self.availability.saved.run,
             "saved incidents": self.incidents.saved.run,
             "power-off tests": PowerOffTestTask(context, FenceCaller(self._api.agents, self._api.secret_keys)).run,
+            "emergency checks": self.emergency_checks.run,
             "drills": self.drills.run,
             "backups": self.backups.run,
             "certificate renewal": self.certificate.run,

@@ -51,7 +51,7 @@ class FencedWorld(World):
         is_untouched = self.options.nothing_ends and not self.troubles.affected(node.number)
         if node.powered and (node.number in self.protected or is_untouched):
             raise Violation(f"needless outage: node {node.number} is fenced at {self.now:.3f} s")
-        off_s = self.chance.uniform(0.3, 1.5) if action == "reboot" else self.chance.uniform(2.0, 5.0)
+        off_s = self.chance.uniform(0.3, 1.5) if action == "reboot" and node.powered else self.chance.uniform(2.0, 5.0)
         self.fault("power_off", node.number, for_s=off_s)
         if node.number not in self.stays_off:
             self.at(self.now + off_s, node.power_on)
