@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import pytest
 from in_soak import variant
+from simulator import pauses
 from simulator.broken_rules.rules import BrokenRule
 from simulator.keep_running.runs import SCRIPTS, run_keep_running
 from simulator.random_cluster import draw, draw_with_silences
@@ -28,7 +29,7 @@ FROM_SEEDS = (
 CAUGHT_BY = {
     BrokenRule.RENEW_WHILE_SUSPECTED: 1,
     BrokenRule.CONFIRM_BEFORE_END: 20,
-    BrokenRule.FORM_REGARDLESS: 1,
+    BrokenRule.FORM_REGARDLESS: 2,
     BrokenRule.UNGUARDED: 12,
 }
 """Seeds that showed the broken rule before. They run first. If they do not show it any more, all seeds run, which takes
@@ -37,7 +38,7 @@ a minute: then enter here the seeds that `pytest -rP` prints."""
 FROM_SILENCES = {
     BrokenRule.CONFIRM_WHILE_SUSPENDED: 17,
     BrokenRule.RESUME_WITHOUT_RENEWAL: 5,
-    BrokenRule.LATE_THAW: 17,
+    BrokenRule.LATE_THAW: 2,
     BrokenRule.NO_PAUSE: 9,
     BrokenRule.LONGER_BEFORE_RECORD: 1,
     BrokenRule.SHORTER_RECORD_AT_ONCE: 1,
@@ -64,6 +65,15 @@ FROM_KEEP_RUNNING = {
     BrokenRule.TRUST_UNPROVEN_DEVICE: 13,
 }
 """The same for rule 18. `./test` runs the first three."""
+
+FROM_PAUSES = {
+    BrokenRule.IGNORE_GAP: 12,
+    BrokenRule.IGNORE_DOWN_NOTICE: 0,
+    BrokenRule.KEEP_RUNNING_AFTER_GAP: 6,
+    BrokenRule.NO_GRACE: 7,
+    BrokenRule.ACK_BEFORE_READING: 45,
+}
+"""The same for rule 19."""
 
 FROM_SCENARIOS = tuple((scenario, rule) for scenario in SCENARIOS for rule in scenario.catches)
 
@@ -100,6 +110,15 @@ def test_checkers_notice_a_broken_rule_of_nodes_that_keep_running(rule: BrokenRu
     print(f"{rule.description}: caught by seed {caught.seed}: {caught.problem}")
 
 
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("rule", FROM_PAUSES, ids=lambda rule: rule.name)
+def test_checkers_notice_a_broken_rule_of_paused_nodes_and_pass_the_real_one(rule: BrokenRule) -> None:
+    seeds = (FROM_PAUSES[rule] + step * len(pauses.SCRIPTS) for step in range(SEEDS))  # all with the same script
+    caught = next(result for seed in seeds if (result := pauses.run_pauses(seed, broken_rule=rule)).problem)
+    print(f"{rule.description}: caught by seed {caught.seed}: {caught.problem}")
+    assert not pauses.run_pauses(caught.seed).problem
+
+
 @pytest.mark.parametrize(("simulated", "rule"), FROM_SCENARIOS, ids=lambda value: value.name)
 def test_checkers_notice_a_broken_rule_in_its_scenario(simulated: Scenario, rule: BrokenRule) -> None:
     problem = simulated.run(broken_rule=rule).problem
@@ -108,6 +127,7 @@ def test_checkers_notice_a_broken_rule_in_its_scenario(simulated: Scenario, rule
 
 
 def test_every_rule_can_be_broken_and_every_broken_rule_has_a_test() -> None:
-    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *FROM_KEEP_RUNNING, *(rule for _, rule in FROM_SCENARIOS)}
+    caught = {*FROM_SEEDS, *FROM_SILENCES, *FROM_EPISODES, *FROM_KEEP_RUNNING, *FROM_PAUSES}
+    caught |= {rule for _, rule in FROM_SCENARIOS}
     assert caught == set(BrokenRule)
-    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 19))
+    assert {int(rule.description.partition(":")[0]) for rule in caught} >= set(range(1, 20))

@@ -1,6 +1,6 @@
 """Virtual machines that are suspended together with their clocks (design §4).
 
-A lease does not protect groups in this case; a required proof does.
+A required proof protects groups also in the moment before a guest notices its pause.
 """
 
 from __future__ import annotations

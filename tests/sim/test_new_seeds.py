@@ -10,6 +10,7 @@ from in_soak import SEED, first
 from simulator import light_witness
 from simulator.fenced_pair.runs import run_pair
 from simulator.keep_running.runs import run_keep_running
+from simulator.pauses import run_pauses
 from simulator.random_cluster import (
     draw,
     draw_with_few_voters,
@@ -35,6 +36,7 @@ SIMULATIONS: Final[dict[str, tuple[Callable[[int], object], int]]] = {
     "upgrades": (lambda seed: run(draw_with_upgrades(seed)).problem, 60),
     "light_witness": (lambda seed: light_witness.TwoAndWitness(seed).run(), 2000),
     "keep_running": (lambda seed: run_keep_running(seed).problem, 120),
+    "pauses": (lambda seed: run_pauses(seed).problem, 80),
     "fenced_pair": (lambda seed: run_pair(seed).problem, 1500),
     "replicas": (lambda seed: database.ReplicatedDatabase(seed).run(), 10_000),
     "durability": (lambda seed: database.ReplicatedDatabase(seed, has_policy=True).run(), 5000),

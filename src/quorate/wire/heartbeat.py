@@ -56,6 +56,8 @@ class Frame(NamedTuple):
     """True if the receiver may delay its acknowledgement until its own next heartbeat."""
     rests: bool = False
     """True if the sender expects no heartbeats from the receiver until it requests them again."""
+    is_down: bool = False
+    """True if the incarnation that sent the echoed heartbeat was declared down. Releases before 2.1 ignore it."""
 
 
 class BadDatagram(Exception):
@@ -69,7 +71,7 @@ def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
         f"[{envelope.session},{envelope.to_session},{envelope.counter},{envelope.echo_sent_at!r},"
         f"{envelope.echo_held_us},{_flags(frame)},"
     )
-    bits = int(frame.acknowledges) | int(frame.can_wait) << 1 | int(frame.rests) << 3
+    bits = int(frame.acknowledges) | int(frame.can_wait) << 1 | int(frame.rests) << 3 | int(frame.is_down) << 5
     data = head.encode() + _encode_tail(frame.message, frame.seen_log, bits)
     if frame.large:
         data = data.ljust(size - len(PROTOCOL_VERSION) - MAC_BYTES)
@@ -158,6 +160,7 @@ def _frame(data: bytes) -> Frame:
         acknowledges=bool(bits & 1),
         can_wait=bool(bits & 2),
         rests=bool(bits & 8),
+        is_down=bool(bits & 32),
     )
 
 

@@ -250,7 +250,16 @@ _TAGS: Final[dict[type, str]] = {
     ProcessListReport: "Processes",
 }
 _OPTIONAL_FIELDS: Final = frozenset(
-    {"keeps_running", "peers_kept_running", "pair_signals", "links_due_at", "expiry_reports", "watchdog"}
+    {
+        "keeps_running",
+        "peers_kept_running",
+        "pair_signals",
+        "links_due_at",
+        "expiry_reports",
+        "watchdog",
+        "down",
+        "paused_s",
+    }
 )
 """These fields are sent only if they are set. Add new fields here, because an older process rejects them."""
 

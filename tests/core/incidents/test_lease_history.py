@@ -8,14 +8,17 @@ from collections.abc import Callable
 import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
+from simulator.recovery.site import Reader
 
+from quorate.control.queries.incidents import show_incident
 from quorate.core.authority.messages import Peer, PeerObservation, SentinelReport
 from quorate.core.incidents.lease_history import LeaseHistory, describe_lease_expiry
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.cluster.lease_expiry import LeaseExpiry
+from quorate.model.cluster.lease_expiry import LeaseExpiry, LeaseExpiryStatus
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, SuspicionRecord
+from quorate.model.monitoring.incident import Incident
 
 LAPSED_AT, LEASE_S = REPORT.lease_until, 1.4
 
@@ -27,6 +30,7 @@ def cause(
     read_s: float = 0.0,
     hung_s: float = 0.0,
     stall_s: float = 0.0,
+    paused_s: float = 0.0,
     lease_s: float = LEASE_S,
     change: Callable[[ClusterView], object] = id,
     view: ClusterView | None = None,
@@ -56,7 +60,7 @@ def cause(
     report = dataclasses.replace(
         REPORT, now=lapsed_at, lapsed_at=lapsed_at, heard=heard, stalled_at=stall_s and lapsed_at, stalled_s=stall_s
     )
-    expiry = add(report)
+    expiry = add(dataclasses.replace(report, paused_s=paused_s))
     assert expiry is not None
     assert expiry.at_s == 200.0
     assert add(dataclasses.replace(report, now=lapsed_at + 5.0)) is None, "one expiry is reported once"
@@ -166,3 +170,18 @@ def test_samples_do_not_call_a_node_silent_because_its_previous_incarnation_is()
     history.add_report(dataclasses.replace(REPORT, heard=heard), REPORT.now, 100.0, LEASE_S)
     (sample,) = history.samples(REPORT.now)["reports"]
     assert sample.endswith("read after 0, node 3 silent for 500")
+
+
+def test_pause_of_the_machine_is_the_whole_cause() -> None:
+    assert cause(2, (1, 3), (0.8, None), paused_s=8.04) == "its machine was paused for about 8.0 s"
+
+
+@pytest.mark.parametrize("at_s", [1000.2, 1060.2], ids=["wall clock lags", "wall clock was stepped"])
+def test_incident_names_a_pause_that_ended_long_after_the_takeover(at_s: float) -> None:
+    cluster = Cluster()
+    incident = Incident(id="7", cause="node_lost", nodes=(2,), summary="", began_s=1000.0, duration_ms=2000)
+    cluster.put(keys.INCIDENT + "7", incident)
+    expiry = LeaseExpiry(at_s=at_s, coordinator=1, paused_ms=60_000)
+    cluster.put(keys.node_status_key(2, "lapses"), LeaseExpiryStatus(expiries=(expiry,)))
+    (entry,) = show_incident(Reader(1, cluster.view, 2000.0), "7").timeline
+    assert (entry.at_ms, entry.what) == (200, "loses its lease, because its machine was paused for about 60.0 s")

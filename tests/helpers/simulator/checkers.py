@@ -37,13 +37,14 @@ class Checker(MutableState):
     """The maximum number of instances that a group ever has."""
     needless: list[str] = []
     """Descriptions of the outages that had no reason (promise 3)."""
+    just_resumed: set[int] = set()
+    """The nodes that may not have noticed their pause yet. Promise 1 makes an exception for this short time."""
 
     def activated(self, group: str, node: int, now: float) -> None:
         """Record that a process of the group can run on `node` from now on."""
         nodes = self.active.setdefault(group, {})
         nodes[node] = nodes.get(node, 0) + 1
-        if len(nodes) > 1:
-            raise Violation(f"one owner: group {group} is active on nodes {sorted(nodes)} at {now:.3f} s")
+        self.check_one_owner(group, now)
         if self.leftovers.get(group, node) != node:
             raise Violation(f"one owner: group {group} starts at {now:.3f} s, and has not stopped on its last node")
         stored = group.partition("@")[0]
@@ -53,6 +54,11 @@ class Checker(MutableState):
         beside = sorted(other for other in self.rivals if other != group and node in self.active.get(other, {}))
         if group in self.rivals and beside:
             raise Violation(f"kept apart: group {group} is active together with {beside} on node {node} at {now:.3f} s")
+
+    def check_one_owner(self, group: str, now: float) -> None:
+        """Check that the group is active on at most one node."""
+        if len(nodes := self.active[group].keys() - self.just_resumed) > 1:
+            raise Violation(f"one owner: group {group} is active on nodes {sorted(nodes)} at {now:.3f} s")
 
     def deactivated(self, group: str, node: int) -> None:
         """Record that one process of the group has ended on `node`."""
@@ -78,7 +84,7 @@ class Checker(MutableState):
     def acts(self, node: int, epoch: int, now: float) -> None:
         """Record that `node` acts as coordinator with `epoch`, and check that no other node does."""
         self.acting[node] = epoch
-        if len(self.acting) > 1:
+        if len(self.acting.keys() - self.just_resumed) > 1:
             raise Violation(
                 f"one coordinator: several nodes act at {now:.3f} s: {dict(sorted(self.acting.items()))} (node: epoch)"
             )
@@ -110,7 +116,7 @@ class Checker(MutableState):
 
         The check is needed only if the record is about the node's present incarnation.
         """
-        if not same_life:
+        if not same_life or node in self.just_resumed:
             return
         running = sorted(group for group, nodes in self.active.items() if node in nodes)
         if running:

@@ -20,6 +20,7 @@ from quorate.model.text.formatting import pluralize
 from simulator.broken_rules.rules import BrokenRule
 from simulator.fenced_pair.runs import run_pair
 from simulator.keep_running.runs import run_keep_running
+from simulator.pauses import run_pauses
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
 from simulator.recovery.episodes import run_episodes
 from simulator.run import Result, replay_command, run
@@ -87,6 +88,8 @@ def _run_seed(job: tuple[int, str, str], *, trace: bool = False) -> Result:
         return run_episodes(seed, broken_rule=rule, trace=trace)
     if kind == "keep-running":
         return run_keep_running(seed, broken_rule=rule, trace=trace)
+    if kind == "pauses":
+        return run_pauses(seed, broken_rule=rule, trace=trace)
     if kind == "fenced-pair":
         return run_pair(seed, trace=trace)
     return run(KINDS[kind](seed, broken_rule=rule), trace=trace)
@@ -115,6 +118,9 @@ def _run_seed(job: tuple[int, str, str], *, trace: bool = False) -> Result:
 )
 @click.option("--recovery", "kind", flag_value="recovery", help="Hours of faults and daily work; groups must serve.")
 @click.option("--keep-running", "kind", flag_value="keep-running", help="Nodes keep running, and have fence devices.")
+@click.option(
+    "--pauses", "kind", flag_value="pauses", help="Virtual machines that are paused, and clocks that are set."
+)
 @click.option("--fenced-pair", "kind", flag_value="fenced-pair", help="Two nodes whose tie-breaker is fencing.")
 @click.option("--few-voters", "kind", flag_value="few-voters", help="Only three of four to seven nodes vote.")
 @click.option(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Literal
 
+from quorate.core.authority.clock_gap import ClockOffset
 from simulator.checkers import Checker
 from simulator.fault_effects import Troubles
 from simulator.timeline import Timeline
@@ -41,6 +42,8 @@ class Machine:
         """The time G that belongs to this lease."""
         self.freezing_s = 0.0
         """How long a resource host waits after the end of the lease, because the sentinel may freeze it."""
+        self.host_clock_offset_s = 0.0
+        """How far the hypervisor's clock is ahead of the true time. Scripts set this clock."""
         self._checker = checker
         self._troubles = troubles
         self._clock_stopped_at: float | None = None
@@ -58,6 +61,12 @@ class Machine:
         return self.offset + self.rate * (
             self.timeline.now if self._clock_stopped_at is None else self._clock_stopped_at
         )
+
+    def host_clock_offset(self, resolution_s: float) -> ClockOffset:
+        """Compare this node's clock with that of the hypervisor, which also runs while the machine is paused."""
+        shown_s, now = self.timeline.now + self.host_clock_offset_s, self.clock()
+        shown_s -= shown_s % resolution_s if resolution_s else 0.0
+        return ClockOffset(shown_s - now, shown_s + resolution_s - now, now)
 
     def true_time(self, local: float) -> float:
         """Return the true time at which this node's clock shows `local`."""

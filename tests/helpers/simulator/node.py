@@ -184,8 +184,7 @@ class SimNode(Machine):
     def suspend(self, for_s: float) -> None:
         """Stop all processes of the node and also its clock, as a hypervisor does with a suspended guest.
 
-        After the suspension, the node continues as if no time had passed. A lease does not protect against a suspended
-        clock (design §4). Therefore only clusters whose groups require a stronger proof get this fault.
+        After the suspension, the node continues as if no time had passed, until it notices the pause (rule 19).
         """
         if not self.powered or self._clock_stopped_at is not None:
             return
@@ -195,6 +194,7 @@ class SimNode(Machine):
             if self.generation == generation:
                 self.offset -= self.rate * for_s
                 self._clock_stopped_at = None
+                self.sentinel.postpone_timer()
 
         self.timeline.at(self.timeline.now + for_s, resume)
         self.freeze(for_s)

@@ -161,6 +161,8 @@ class Options(LocalValue):
     """The property `suspend_timeout_s` of the groups, in turn."""
     longest_lease: LeaseTimes | None = None
     """The longest times that a fault of the kind `change_lease` sets; None if there is no such fault."""
+    host_clock: Literal["", "ptp", "rtc"] = ""
+    """The clock of the hypervisor that each node can read; empty on hardware, or if a guest has none."""
     first_at_s: tuple[float, ...] = ()
     """The time at which each node is switched on; empty if all nodes start at the beginning."""
 

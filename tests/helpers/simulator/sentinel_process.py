@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable, Iterator
 
 from quorate.core.authority.lease import (
+    DECLARED_DOWN_REASON,
     LEASE_EXPIRED_REASON,
     FreezeGroups,
     KillFrozenGroups,
@@ -253,6 +254,8 @@ class SimSentinel:
         assert machine.running("sentinel"), "the simulator lets a stopped sentinel run"
         if self._options.watchdog_s:
             self._serve_watchdog(loop, machine.clock())
+
+        self._look_for_pause(loop)
         for output in loop.take_outputs():
             match output:
                 case SendDatagram(node=to, network=network, frame=frame):
@@ -260,6 +263,7 @@ class SimSentinel:
                 case SentinelReport():
                     self._channel.report(output)
                 case StopAllResources(incarnation=incarnation, reason=reason):
+                    self._timeline.counts[19, "told to be down"] += reason == DECLARED_DOWN_REASON
                     self._end_all(incarnation, reason)
                 case FreezeGroups(groups=groups):
                     self._on_end_all(LEASE_EXPIRED_REASON)
@@ -292,6 +296,15 @@ class SimSentinel:
             self.watchdog.signal()
         timeout_s = promise.timeout_s(self._options.watchdog_s * promise.must_be_armed)
         loop.set_watchdog(timeout_s, WatchdogCondition(promise.serial, "/dev/watchdog0"), now)
+
+    def _look_for_pause(self, loop: SentinelLoop) -> None:
+        """Read the hypervisor's clock, as `node.sentinel.pause_detector` does."""
+        machine, clock = self._machine, self._options.host_clock
+        if not clock or not loop.needs_clock_offset(machine.clock()):
+            return
+        if gap := loop.on_clock_offset(machine.host_clock_offset(resolution_s=float(clock == "rtc"))):
+            self._timeline.trace(machine.number, f"notices {gap}")
+            self._timeline.counts[19, "gap"] += 1
 
     def _tell_checker(self, loop: SentinelLoop, now: float) -> None:
         """Tell the checker whether this node acts as the coordinator."""
@@ -401,6 +414,11 @@ class SimSentinel:
                 self.step()
 
         machine.after(within + 0.0001, lambda: machine.when_running("sentinel", ended))
+
+    def postpone_timer(self) -> None:
+        """Set the timer again, because the machine's clock has stood still."""
+        if self.loop is not None:
+            self._set_timer(self.loop.deadline())
 
     def _set_timer(self, local: float) -> None:
         self._timer += 1

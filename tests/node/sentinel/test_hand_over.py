@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from quorate.core.authority.clock_gap import ClockOffset
 from quorate.core.authority.lease import PublishLeaseExpiry
 from quorate.core.authority.messages import (
     Acknowledgement,
@@ -65,6 +66,7 @@ def loop() -> SentinelLoop:
     envelope = SessionHeader(session=9, to_session=7, counter=5, echo_sent_at=100.0, echo_held_us=0, echo_here=True)
     beat = Heartbeat(PEER, epoch=3, sent_at=50.0, serial=40, up=True, heard=(1,), boot_id="c")
     made.receive("a", Frame(beat, envelope), 100.2)
+    made.on_clock_offset(ClockOffset(5.0, 6.0, 100.2))
     made.take_outputs()
     return made
 

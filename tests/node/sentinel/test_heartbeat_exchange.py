@@ -263,3 +263,13 @@ def test_pair_stops_resting_when_a_large_datagram_is_missing() -> None:
     exchange.loses = lambda sender, one: (sender, one.node, one.network, one.frame.large) == (3, 2, "a", True)
     exchange.run(10 * 21)
     assert exchange.loops[2].networks_to(3, exchange.now)[1] == ("b",)
+
+
+@pytest.mark.parametrize(("epoch", "is_told"), [(1, True), (5_000_000, False)], ids=["takeover", "forced quorum"])
+def test_node_that_was_declared_down_is_told_so_within_one_heartbeat(epoch: int, is_told: bool) -> None:
+    exchange = Exchange(PROFILES["default"])
+    exchange.run(5)
+    other = exchange.loops[2]
+    other.on_order(replace(other.lease.order, epoch=epoch, down=(PEERS[3], Peer(1, "1.old"))), exchange.now)
+    exchange.run(1.1)
+    assert [loop.lease.revoked for loop in exchange.loops.values()] == [False, False, is_told]

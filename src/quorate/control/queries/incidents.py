@@ -110,10 +110,15 @@ def _lease_expiries(view: ClusterView, incident: Incident) -> Iterator[IncidentE
     for node in sorted(nodes) if incident.cause != "resource_failed" else ():
         known = view.lapses.get(node)
         expiries = known.record.expiries if known is not None else ()
-        expiry = min(expiries, key=lambda one: abs(one.at_s - incident.began_s), default=None)
+        # A paused guest's wall clock shows the start of the pause, unless a guest agent has already stepped it.
+        times = (
+            (round(1000 * (one.at_s - incident.began_s)) - step_ms, one)
+            for one in expiries
+            for step_ms in (0, one.paused_ms)
+        )
+        at_ms, expiry = min(times, key=lambda pair: abs(pair[0]), default=(0, None))
         if expiry is None:
             continue
-        at_ms = round(1000 * (expiry.at_s - incident.began_s))
         if -MAX_CLOCK_DIFFERENCE_MS <= at_ms <= incident.duration_ms + MAX_CLOCK_DIFFERENCE_MS:
             what = fill_template(
                 TIMELINE_ENTRIES["loses_lease"].text, {"why": describe_lease_expiry(view, node, expiry)}

@@ -84,6 +84,7 @@ def build_sentinel_order(
         lease_times=context.timings.lease_times,
         may_rest=_low_rate_peers(context, others) if up else (),
         keeps_running=keeps_running,
+        down=tuple(peer_of(one.record) for _, one in sorted(view.members.items()) if one.record.state == "down"),
     )
 
 

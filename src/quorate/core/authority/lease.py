@@ -11,6 +11,8 @@ renewal thaws the frozen groups. If all groups have stopped instead, the sentine
 immediately. This node must then rejoin the cluster to get a new lease.
 
 If the node keeps running (rule 18), the sentinel extends the published expiry by itself, and nothing is stopped.
+
+If a hypervisor has paused the machine, the lease is older than the clock says, and is shortened (rule 19).
 """
 
 from __future__ import annotations
@@ -19,10 +21,12 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
+from quorate.core.authority.clock_gap import ClockGap
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, RenewLease, SentinelDesiredState
 from quorate.core.authority.suspension import SuspendLimitsByGroup, Suspension
 from quorate.core.authority.timings import (
     FREEZE_DEADLINE_FRACTION,
+    GAP_GRACE_FRACTION,
     KILL_DEADLINE_FRACTION,
     MAX_SUSPICION_DELAY_S,
     LeaseTimes,
@@ -30,6 +34,7 @@ from quorate.core.authority.timings import (
 )
 
 LEASE_EXPIRED_REASON: Final = "the lease expired"
+DECLARED_DOWN_REASON: Final = "another node reports that this incarnation was declared down"
 LATE_FREEZE_REASON: Final = "this machine was too slow to freeze the resource hosts"
 
 
@@ -120,6 +125,7 @@ class LeaseState:
     kept_until: float = 0.0
     lapsed_at: float = 0.0
     links_due_at: float = 0.0
+    gap_at: float = 0.0
 
 
 PHASES_WITH_RESOURCES: Final = (LeasePhase.GRANTED, LeasePhase.SUSPENDING, LeasePhase.SUSPENDED, LeasePhase.TERMINATING)
@@ -137,7 +143,7 @@ class Lease:
         self.order = SentinelDesiredState(serial=0)
         """The desired state from the daemon that is in effect. Its incarnation changes only after the old one ended."""
         self.lease_until = 0.0
-        """When the lease expires; 0.0 if none was granted yet. It only increases, until the lease is revoked."""
+        """When the lease expires; 0.0 if none was granted yet. Only a gap or a revocation makes it earlier."""
         self.kept_until = 0.0
         """Until when resources may run without a lease (design §4, rule 18). It gives no other right."""
         self.ending_s = timings.ending_s
@@ -149,6 +155,10 @@ class Lease:
         """When a lease last expired."""
         self.links_due_at = 0.0
         """Until when other nodes may still return from an outage (design §4, rule 16), for a daemon that starts."""
+        self.paused_s = 0.0
+        """The estimated length of the gaps in this node's clock since the last renewal (design §4, rule 19)."""
+        self._gap_at = 0.0
+        """When the last gap was noticed. A renewal that was requested earlier is of unknown age, and does not count."""
         self.ended = ""
         """The last incarnation whose resources are all confirmed stopped. It never gets a lease again, because other
         nodes take over its groups without waiting (design §4, rule 10)."""
@@ -274,14 +284,14 @@ class Lease:
         if self.suspension is not None:
             due.append(self.suspension.deadline(self.limits or {}))
         elif self.phase is LeasePhase.GRANTED:
-            due.append(self._keep_at if self.order.keeps_running else self.run_until)
+            due.append(self._keep_at if self._may_keep_running else self.run_until)
         return min(due, default=None)
 
     # ---------------------------------------------------------------- re-execution of the sentinel
 
     def state(self) -> LeaseState | None:
-        """Return the lease state to preserve across a re-exec; None while resources are frozen or stopping."""
-        if self._ending or self._next_order is not None or self.suspension is not None:
+        """Return the lease state to preserve across a re-exec; None after a gap, or while resources do not run."""
+        if self._ending or self._next_order is not None or self.suspension is not None or self.paused_s:
             return None
         return LeaseState(
             order=self.order,
@@ -294,6 +304,7 @@ class Lease:
             kept_until=self.kept_until,
             lapsed_at=self.lapsed_at,
             links_due_at=self.links_due_at,
+            gap_at=self._gap_at,
         )
 
     def restore(self, state: LeaseState) -> None:
@@ -301,7 +312,7 @@ class Lease:
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch, self.kept_until = state.ended, state.released_epoch, state.kept_until
         self._store_role_until, self._acknowledged_at = state.store_role_until, dict(state.acknowledged_at)
-        self.lapsed_at, self.links_due_at = state.lapsed_at, state.links_due_at
+        self.lapsed_at, self.links_due_at, self._gap_at = state.lapsed_at, state.links_due_at, state.gap_at
         self._calculated_for = None
 
     # ---------------------------------------------------------------- events
@@ -323,7 +334,7 @@ class Lease:
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
         if order.incarnation != previous:
-            self.lease_until = self.kept_until = 0.0
+            self.lease_until = self.kept_until = self.paused_s = 0.0
             self._store_role_until = 0.0
             self._began_at = now
         if order.epoch != self.order.epoch:
@@ -341,6 +352,8 @@ class Lease:
         """Renew the lease, because the store has confirmed this node's member record (design §4, rules 3 and 4)."""
         self.record_progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
+            return ()
+        if renewal.since < self._gap_at:
             return ()
         until = renewal.since + self.times.lease_s
         if renewal.epoch and renewal.epoch == self.order.epoch:
@@ -420,7 +433,7 @@ class Lease:
         if (
             ack.to != Peer(self.node, order.incarnation)
             or ack.epoch != order.epoch
-            or ack.sent_at > now
+            or not self._gap_at <= ack.sent_at <= now
             or self.revoked
         ):
             return ()
@@ -433,6 +446,43 @@ class Lease:
         if ack.sender.node == order.coordinator and order.up:
             return self._extend(ack.sent_at + self.times.lease_s, now)
         return ()
+
+    @property
+    def gap_grace_s(self) -> float:
+        """Seconds in which a lease that a gap has used up can still be renewed."""
+        return GAP_GRACE_FRACTION * self.times.ending_s
+
+    def handle_gap(self, gap: ClockGap, now: float) -> tuple[LeaseEffect, ...]:
+        """Take the time that this node's clock has missed off the coordinator role and the lease (design §4, rule 19).
+
+        The gap may be false, because somebody has set a clock. So the lease keeps a grace period, in which a healthy
+        node renews it. The self-fencing time is shorter by that period.
+        """
+        self._gap_at, self._calculated_for = now, None
+        self._store_role_until = max(0.0, self._store_role_until - gap.max_s)
+        self._acknowledged_at = {peer: max(0.0, at - gap.max_s) for peer, at in self._acknowledged_at.items()}
+        if self.phase in PHASES_WITH_RESOURCES:
+            self.paused_s += (gap.min_s + gap.max_s) / 2
+        if self.phase is LeasePhase.TERMINATING:  # the daemon was quicker to learn of the takeover
+            self.lapsed_at = self.lease_until
+        if not self.is_valid(now):
+            return ()
+        # An RTC cannot tell a live migration of 0.2 s from a pause of 1.2 s. The doubtful part counts as far as a
+        # takeover can have followed from it, which comes later than the end of the lease.
+        lost_s = max(gap.min_s, gap.max_s - self.timings.suspicion_s - self.ending_s)
+        grace_until = now + self.gap_grace_s
+        self.lease_until = min(self.lease_until, max(self.lease_until - lost_s, grace_until))
+        self.kept_until = min(self.kept_until, grace_until)
+        if self.run_until == grace_until:
+            self.ending_s = min(self.ending_s, self.times.ending_s - self.gap_grace_s)
+        return (self._publish(),)
+
+    def handle_down_notice(self, sent_at: float, now: float) -> tuple[LeaseEffect, ...]:
+        """Revoke the lease, because the incarnation that sent a heartbeat at `sent_at` is down (design §4, rule 19).
+
+        That state is final, so a late notice is still true. It is ignored if this node has rejoined since `sent_at`.
+        """
+        return self.revoke(DECLARED_DOWN_REASON, now) if sent_at > self._began_at else ()
 
     def confirm_stopped(self, incarnation: str, now: float) -> tuple[LeaseEffect, ...]:
         """Record that all resources of the membership session `incarnation` have stopped."""
@@ -492,11 +542,17 @@ class Lease:
         if self.lapsed_at == self.lease_until > 0.0:
             self.links_due_at = max(self.links_due_at, now + min(now - self.lapsed_at, MAX_SUSPICION_DELAY_S))
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
+        self.paused_s = 0.0
         return (self._publish(), ThawGroups(until)) if resumes else (self._publish(),)
 
     def _publish(self) -> PublishLeaseExpiry:
         granted_until = self.lease_until if self.kept_until > self.lease_until else 0.0
         return PublishLeaseExpiry(self.order.incarnation, self.run_until, self.ending_s, granted_until)
+
+    @property
+    def _may_keep_running(self) -> bool:
+        """False from a gap until the next renewal: a fence device can take a saved guest for one that is off."""
+        return self.order.keeps_running and not self.paused_s
 
     @property
     def _keep_at(self) -> float:
@@ -507,7 +563,7 @@ class Lease:
         """Extend the published expiry by one lease. So a sentinel that hangs still stops its node's resources."""
         if now >= self.lease_until:
             self.lapsed_at = self.lease_until
-        if not self.order.keeps_running or now < self._keep_at:
+        if not self._may_keep_running or now < self._keep_at:
             return ()
         self.kept_until, self.ending_s = now + self.times.lease_s, self.times.ending_s
         return (self._publish(),)
@@ -550,4 +606,6 @@ class Lease:
         self._ending, self.suspension = self.order.incarnation, None
         self.lease_until = min(self.run_until, now) if self.lease_until > 0.0 else now
         self.kept_until = 0.0
+        if self.paused_s:  # for the incident: in true time, the lease has expired
+            self.lapsed_at = self.lease_until
         return (StopAllResources(self.order.incarnation, reason),)

@@ -75,6 +75,8 @@ class SentinelDesiredState:
     """Peers that need no regular heartbeats, unless one of the two nodes is the coordinator."""
     keeps_running: bool = False
     """True if resources keep running after the lease expires. The member record must allow that (rule 18)."""
+    down: tuple[Peer, ...] = ()
+    """The incarnations that the store records as down. One that still sends heartbeats is told so (rule 19)."""
 
 
 class GroupSuspendLimit(NamedTuple):
@@ -221,6 +223,8 @@ class SentinelReport:
     expiry_reports: tuple[SentinelReport, ...] = ()
     """Earlier reports about the last lease expiry. Only the first report to a newly connected daemon contains them."""
     watchdog: WatchdogCondition | None = None
+    paused_s: float = 0.0
+    """For about how long this machine seems to have been paused since the last renewal (design §4, rule 19)."""
 
     @property
     def is_alone(self) -> bool:

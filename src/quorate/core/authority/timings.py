@@ -18,6 +18,8 @@ FREEZE_DEADLINE_FRACTION = 0.25
 """Fraction of the self-fencing time in which resource hosts may be frozen. Later, they stop resources."""
 KILL_DEADLINE_FRACTION = 0.75
 """Fraction of the self-fencing time after which a process is killed if its resources are still active."""
+GAP_GRACE_FRACTION = 0.5
+"""Fraction of the self-fencing time in which a node may renew a lease that a gap in its clock has used up."""
 MAX_LEASE_S = 120.0
 LEASE_TO_SUSPICION_RATIO = 5
 """With a lease longer than the profile's, the suspicion timeout is at least the lease divided by this."""

@@ -74,6 +74,8 @@ class LeaseExpiryTracker:
     def add_expiry(self, expiry: LeaseExpiry) -> None:
         """Include what was late before an expiry in the next record."""
         self._expiries = [*self._expiries, expiry][-MAX_RECORDED_LEASE_EXPIRIES:]
+        if expiry.paused_ms and not expiry.has_daemon_restarted:  # the previous daemon may have stored it
+            self._pauses.append(NodePause(kind="stall", at_s=expiry.at_s, length_ms=expiry.paused_ms))
 
     def handle_report(self, report: SentinelReport, wall_s: float) -> None:
         """Detect a stall, an expired lease or a regained lease in a report of the lease supervisor (sentinel)."""

@@ -99,6 +99,7 @@ class LeaseHistory:
             silent_nodes=tuple(sorted(silent)),
             silent_ms=to_ms(ended_at - max(silent.values())) if silent else 0,
             sentinel_delay_ms=to_ms(report.stalled_s) if has_stalled else 0,
+            paused_ms=to_ms(report.paused_s),
             daemon_delay_ms=to_ms(max((one.received_at - one.made_at for one in late), default=0.0)),
             store_wait_ms=to_ms(wait_s),
             has_daemon_restarted=len(self._reports) == 1,
@@ -136,6 +137,8 @@ def _silent_nodes(report: SentinelReport) -> dict[int, float]:
 
 def describe_lease_expiry(view: ClusterView, node: int, expiry: LeaseExpiry) -> str:
     """Return what was late when the lease of a node expired, as the end of a sentence after "because"."""
+    if expiry.paused_ms:
+        return f"its machine was paused for about {_seconds(expiry.paused_ms)}"
     if expiry.sentinel_delay_ms:
         return f"its sentinel did not run for {_seconds(expiry.sentinel_delay_ms)}"
     if expiry.has_daemon_restarted:

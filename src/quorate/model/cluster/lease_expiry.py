@@ -59,6 +59,8 @@ class LeaseExpiry(Value, frozen=True, kw_only=True):
     """The time from the last heartbeat of these nodes until the expiry."""
     sentinel_delay_ms: int = 0
     """How long the sentinel did not run; 0 if it was less than half a lease."""
+    paused_ms: int = 0
+    """For how long a hypervisor had paused the machine. With only an RTC, the error is up to half a second."""
     daemon_delay_ms: int = 0
     """The longest time until the daemon read a report of the sentinel; 0 if that was too short to matter."""
     store_wait_ms: int = 0

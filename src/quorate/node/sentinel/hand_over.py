@@ -13,6 +13,7 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any, Final
 
+from quorate.core.authority.clock_gap import ClockOffset
 from quorate.core.authority.lease import LeaseState
 from quorate.core.authority.messages import Peer, SentinelDesiredState, SuspendLimits
 from quorate.model.quorum.member_log import RaftLogPosition
@@ -28,7 +29,7 @@ MAX_PASSED_SOCKETS: Final = 250
 The peers of any further sockets reconnect and report everything again."""
 STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
-_LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "links_due_at")
+_LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "links_due_at", "gap_at")
 
 ConfigMessage = channel.SetPeerAddresses | channel.SetHeartbeatTimings | SuspendLimits
 """The messages that the daemon sends only when their content changes."""
@@ -124,6 +125,7 @@ def _encoded(state: HandOverState, key: bytes) -> dict[str, object]:
         "log_in_use": loop.log_in_use,
         "log_led": loop.log_led,
         "watchdog_s": loop.watchdog_s,
+        "clock_offset": loop.clock_offset,
         "messages": [channel.encode(message).decode() for message in state.messages],
         "children": [asdict(one) for one in state.children],
         "heartbeat_sockets": [asdict(one) for one in state.heartbeat_sockets],
@@ -196,6 +198,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> HeartbeatLoopState:
         log_in_use=bool(raw["log_in_use"]),
         log_led=bool(raw["log_led"]),
         watchdog_s=float(raw["watchdog_s"]),
+        clock_offset=ClockOffset(*map(float, raw["clock_offset"])) if raw.get("clock_offset") else None,
     )
 
 

@@ -10,9 +10,11 @@ from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from quorate.core.authority.clock_gap import ClockGap, ClockOffset, compare_offsets
 from quorate.core.authority.expiry_reports import ExpiryReports
+from quorate.core.authority.forced_epoch import timeline_of
 from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
-from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState
+from quorate.core.authority.lease import Lease, LeaseEffect, LeaseState, StopAllResources
 from quorate.core.authority.messages import (
     Acknowledgement,
     Heartbeat,
@@ -49,6 +51,11 @@ RECENT_ACK_INTERVALS = 1.5
 at most this many intervals ago.
 
 Otherwise one was lost. The next is then sent immediately, so that the node need not renew through the store."""
+
+HEARTBEATS_PER_GRACE = 5
+"""How often a node asks for a renewal in the grace period after a gap in its clock.
+
+A datagram can be lost, and a coordinator on the same host has had the same gap and must first renew its own role."""
 
 
 class SendDatagram(NamedTuple):
@@ -87,6 +94,7 @@ class HeartbeatLoopState:
     log_in_use: bool
     log_led: bool
     watchdog_s: float
+    clock_offset: ClockOffset | None = None
 
 
 class SentinelLoop:
@@ -145,6 +153,8 @@ class SentinelLoop:
         self._ticked_at = now
         self._stall = 0.0, 0.0
         """The end time and duration of this process's last long stall."""
+        self._clock_offset: ClockOffset | None = None
+        self._extra_heartbeats_at: list[float] = []
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
         self._expiry_reports = ExpiryReports()
@@ -174,6 +184,7 @@ class SentinelLoop:
             log_in_use=self.log_in_use,
             log_led=self.log_led,
             watchdog_s=self.watchdog_s,
+            clock_offset=self._clock_offset,
         )
 
     def resume(self, state: HeartbeatLoopState, now: float) -> None:
@@ -184,7 +195,7 @@ class SentinelLoop:
         self.exchange.sessions.sent = state.datagrams_sent
         self._serials = dict(state.serials)
         self.log, self.log_in_use, self.log_led = state.log, state.log_in_use, state.log_led
-        self.watchdog_s = state.watchdog_s
+        self.watchdog_s, self._clock_offset = state.watchdog_s, state.clock_offset
         self.lease.restore(state.lease)
         self.exchange.sessions.recorded = dict(state.lease.order.members)
         for one in sorted(state.heard, key=lambda one: one.at):
@@ -253,13 +264,17 @@ class SentinelLoop:
         node = heartbeat.sender.node
         timeout_s = self.paces.of(node).suspicion_s
         receipt = self.exchange.receive_heartbeat(frame, heartbeat, network, now, timeout_s)
-        if receipt.needs_reply:
+        is_down = frame.envelope.reply == 0 and self._is_unaware_of_being_down(heartbeat)
+        if receipt.needs_reply or is_down:
             own = self._heartbeat(self._serials.get(node, 0), now)
             reply = self.exchange.reply_frame(frame, network, own, refused=receipt.refused)
-            self._outputs.append(SendDatagram(node, network, reply))
+            self._outputs.append(SendDatagram(node, network, reply._replace(is_down=is_down)))
         if not receipt.proves_peer_alive:
             self.resting.resume(node, now)  # the peer may need a newer heartbeat to echo
             return
+        if frame.is_down and (effects := self.lease.handle_down_notice(frame.envelope.echo_sent_at, now)):
+            self._outputs += effects
+            self._report(now)
         self._heard[node, network] = ReceivedFrame(network, frame, now)
         news = self.links.record_heartbeat(heartbeat, network, frame.envelope.session, now)
         before = self.lease.order.epoch
@@ -280,6 +295,12 @@ class SentinelLoop:
         self.resting.resume(node, now)
         if news or self.lease.order.epoch != before:
             self._report(now)
+
+    def _is_unaware_of_being_down(self, heartbeat: Heartbeat) -> bool:
+        """Return True if the sender believes that it is up, and is not. A forced quorum has its own rules."""
+        order = self.lease.order
+        is_down = heartbeat.up and heartbeat.sender in order.down
+        return is_down and timeline_of(heartbeat.epoch) == timeline_of(order.epoch)
 
     def _throttle_heartbeats(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         """Briefly pause the heartbeats to a healthy peer, to limit traffic. Larger clusters pause for longer."""
@@ -322,6 +343,29 @@ class SentinelLoop:
         self.exchange.paths.set_intervals(paces, now)
         self._schedule = HeartbeatSchedule(paces, now)
         self._send_heartbeats(now)
+
+    def needs_clock_offset(self, now: float) -> bool:
+        """Return True if a virtual node must call `on_clock_offset` before it takes the outputs.
+
+        Reading an RTC is too slow to do it for every input. But no datagram may leave before it, because a coordinator
+        that was paused would grant whole leases. A node that stops its resources must know why.
+        """
+        known = self._clock_offset
+        is_due = known is None or now - known.at >= 0.9 * self._quickest_s  # the timer of a heartbeat is not exact
+        return is_due or any(isinstance(output, SendDatagram | StopAllResources) for output in self._outputs)
+
+    def on_clock_offset(self, measured: ClockOffset) -> ClockGap | None:
+        """Compare the boot clock with the hypervisor's. After a gap, shorten the lease, and ask for a renewal."""
+        self._clock_offset, gap = compare_offsets(self._clock_offset, measured)
+        if gap is None or self.peers.keys() <= {self.node}:  # nobody can take over from the only node
+            return None
+        now, step_s = measured.at, self.lease.gap_grace_s / HEARTBEATS_PER_GRACE
+        self._outputs = [output for output in self._outputs if not isinstance(output, SendDatagram)]
+        self._outputs += self.lease.handle_gap(gap, now)
+        self._extra_heartbeats_at = [now + count * step_s for count in range(1, HEARTBEATS_PER_GRACE)]
+        self._send_heartbeats(now)
+        self._report(now)
+        return gap
 
     def on_order(self, order: SentinelDesiredState, now: float) -> None:
         """Apply the node role and cluster membership that the daemon has sent, and queue a status report."""
@@ -393,6 +437,10 @@ class SentinelLoop:
         silent = frozenset(self.links.unreachable_peers(now))
         if now >= self._schedule.next_at:
             self._send_heartbeats(now, due_only=True)
+        if self._extra_heartbeats_at and now >= self._extra_heartbeats_at[0]:
+            self._extra_heartbeats_at = [at for at in self._extra_heartbeats_at if at > now]
+            if self.lease.paused_s:
+                self._send_heartbeats(now)
         if silent != self._silent or effects or now >= self._report_due_at():
             self._report(now)
         if self.lease.released_epoch != released:
@@ -401,7 +449,7 @@ class SentinelLoop:
 
     def deadline(self) -> float:
         """Return the latest time at which `tick` must be called."""
-        due = [self._schedule.next_at, self._report_due_at()]
+        due = [self._schedule.next_at, self._report_due_at(), *self._extra_heartbeats_at]
         for when in (self.lease.deadline(), self.links.deadline(self._ticked_at)):
             if when is not None:
                 due.append(when)
@@ -512,6 +560,7 @@ class SentinelLoop:
             keeps_running=lease.keeps_running(now),
             peers_kept_running=tuple(peer.node for peer, beat in heard.items() if beat.keeps_running),
             pair_signals=tuple((peer.node, beat.pair_signal) for peer, beat in heard.items() if beat.pair_signal),
+            paused_s=lease.paused_s,
         )
         self._expiry_reports.add(report)
         if is_first:

@@ -20,6 +20,7 @@ import sys
 import tomllib
 from typing import Final, cast
 
+from quorate.adapters.kernel.hypervisor_clock import HypervisorClock
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.lease import (
     LEASE_EXPIRED_REASON,
@@ -50,6 +51,7 @@ from quorate.node.sentinel.loop import Output, SendDatagram, SentinelLoop
 from quorate.node.sentinel.next_program import DRY_RUN_OPTION, RESUME_OPTION, SentinelReexec, dry_run_resume, take_over
 from quorate.node.sentinel.node_processes import ProcessSupervisor
 from quorate.node.sentinel.path_reports import PathReporter
+from quorate.node.sentinel.pause_detector import PauseDetector
 from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.node.sentinel.watchdog import WatchdogFeeder
@@ -57,6 +59,7 @@ from quorate.runtime import file_status
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.command_lines import RESTART_EXIT_STATUS
 from quorate.runtime.saved_text import read_saved_text
+from quorate.runtime.virtualization import is_virtual_machine
 from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
@@ -126,6 +129,7 @@ class Sentinel:
         self.loop = SentinelLoop(
             self.node, known.timings, session=session, boot_id=boot, ended=ended, paces=known.paces, now=boot_time_s()
         )
+        self._pause_detector = PauseDetector(self.loop, HypervisorClock()) if is_virtual_machine() else None
         with contextlib.suppress(OSError, ValueError):  # missing at the first start; a corrupt file is ignored
             self.loop.exchange.seen_logs = seen_logs.decode(file_paths.seen_logs.read_bytes())
         port = int(cast("int", options.get("heartbeat_port", 7401)))
@@ -315,7 +319,11 @@ class Sentinel:
                 self._processes.children.kill(name)
 
     def _execute_outputs(self) -> None:
-        while outputs := self.loop.take_outputs():
+        while True:
+            if self._pause_detector is not None:
+                self._pause_detector.check()
+            if not (outputs := self.loop.take_outputs()):
+                return
             self._execute(outputs)
 
     def _execute(self, outputs: list[Output]) -> None:

@@ -24,6 +24,7 @@ from quorate.node.sentinel.loop import SentinelLoop
 from simulator.broken_rules import in_the_daemon as service
 from simulator.broken_rules import in_the_sentinel as sentinel
 from simulator.broken_rules import keep_running as kept
+from simulator.broken_rules import pauses
 from simulator.member_disk import MemberDisk
 
 
@@ -251,6 +252,26 @@ class BrokenRule(Enum):
     TRUST_UNPROVEN_DEVICE = (
         "18: K8, a device counts without a power-off test",
         Parts(fence_levels=targets.configured_levels),
+    )
+    IGNORE_GAP = (
+        "19: a node trusts its lease after a pause",
+        Parts(lease=pauses.IgnoresGap),
+    )
+    IGNORE_DOWN_NOTICE = (
+        "19: a node keeps its lease although the others report that it is down",
+        Parts(lease=pauses.IgnoresDownNotice),
+    )
+    KEEP_RUNNING_AFTER_GAP = (
+        "19: a node that keeps running extends its expiry after a pause",
+        Parts(lease=pauses.KeepsRunningAfterGap),
+    )
+    NO_GRACE = (
+        "19: a clock that was set ends the lease before the node can renew it",
+        Parts(lease=pauses.HasNoGrace),
+    )
+    ACK_BEFORE_READING = (
+        "19: a coordinator acknowledges heartbeats before it has looked for a pause",
+        Parts(sentinel=pauses.AcknowledgesBeforeReading),
     )
 
     def __init__(self, description: str, parts: Parts) -> None:

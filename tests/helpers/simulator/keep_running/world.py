@@ -75,14 +75,14 @@ class FencedWorld(World):
         self.put(keys.INTENT_CLUSTER, ClusterIntent(maintenance=maintenance, keep_running=bool(for_s)))
 
     def confirm_off(self) -> None:
-        """Run `quorate node confirm-off` on a random node, for each node that really is off."""
+        """Run `quorate node confirm-off` on a random node, for each node that is off, or saved and looks like it."""
         caller = self.chance.choice(list(self.nodes.values()))
         loop = caller.service.loop
         if loop is None or loop.sentinel_report is None or not self.store.reached_by(caller.number):
             return
         heard = frozenset(one.peer.node for one in loop.sentinel_report.heard if not one.silent)
         context = ChangeContext("operator", "", "", self.timeline.wall_s, "id", f"audit{self.engine.revision}")
-        for name in (f"node{n}" for n, node in self.nodes.items() if not node.powered):
+        for name in (f"node{n}" for n, node in self.nodes.items() if not node.powered or node.suspended):
             with suppress(Refused):
                 change = confirm_node_off(loop.view, name, ConfirmPowerOffRequest(name=name), heard, context)
                 self.store.commit(caller.number, change.guards, change.writes, lambda *_, **__: None)
