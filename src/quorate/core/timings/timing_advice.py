@@ -25,7 +25,7 @@ from quorate.schema.objects import LeaseChoice
 ETCD_START_ALLOWANCE_S: Final = 1.5
 LEASE_SAFETY_FACTOR: Final = 1.5
 RECOMMENDED_DISK_LEASE_MS: Final = 12_000
-"""With this lease, a group that cannot be suspended survives a network outage of 10 s."""
+"""With this lease, a group that cannot be suspended survives a pause of its node, or a network outage, of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
 
 
@@ -122,7 +122,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
 
     usual_s = PROFILES[cluster.profile].lease_s
     return (
-        choice(RECOMMENDED_DISK_LEASE_MS, "recommended: survives outages of 10 s"),
+        choice(RECOMMENDED_DISK_LEASE_MS, "recommended: survives pauses and outages of 10 s"),
         choice(round(1000 * usual_s), f"as now: killed after {usual_s:g} s"),
     )
 

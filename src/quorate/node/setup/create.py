@@ -49,9 +49,6 @@ FIRST_USER_NAME: Final = "administrator"
 
 SETUP_CHANGE_AUTHOR: Final = "cluster create"
 
-RECOMMENDED_VM_LEASE_S: Final = 5
-"""The lease duration recommended on virtual machines. It outlasts most VM snapshots and live migrations."""
-
 
 class SetupOptions(LocalValue):
     """The unvalidated options of `cluster create`. Addresses include their prefix length."""

@@ -25,6 +25,7 @@ from quorate.cli.secret_files import passphrase_options, read_secret
 from quorate.cli.session import Session, local_command, parse_pairs, print_problem, refuse_options, reject_empty
 from quorate.cli.terminal import echo, echo_json
 from quorate.core.authority.timings import PROFILES
+from quorate.core.timings.timing_advice import RECOMMENDED_DISK_LEASE_MS
 from quorate.core.validation.proposal import ClusterProposal, other_cluster_problems, propose_cluster
 from quorate.core.validation.report import build_report
 from quorate.model.base import replace, to_builtins_with_defaults
@@ -34,6 +35,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.setup.progress import SetupProgress
 from quorate.output.validation import report_problems
 from quorate.runtime.command_lines import start_command_hint
+from quorate.runtime.virtualization import is_virtual_machine
 
 if TYPE_CHECKING:
     from quorate.cli.cluster_rebuild import ClusterRebuild
@@ -327,17 +329,14 @@ def _checked_proposal(
 
 
 def _print_timings(profile: str) -> None:
-    from quorate.node.setup.create import RECOMMENDED_VM_LEASE_S
-    from quorate.runtime.virtualization import is_virtual_machine
-
     timings = PROFILES[profile]
     echo(
         f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stalls for "
         f"{timings.lease_s:g} s counts as lost"
     )
-    if timings.lease_s < RECOMMENDED_VM_LEASE_S and is_virtual_machine():
-        echo("virtual machines stand still for snapshots; if a slower takeover is acceptable:")
-        echo(f"  quorate cluster set lease_ms={RECOMMENDED_VM_LEASE_S * 1000}")
+    if is_virtual_machine():
+        echo("keep this lease, unless groups must survive longer pauses of this virtual machine, as for snapshots:")
+        echo(f"  quorate cluster set lease_ms={RECOMMENDED_DISK_LEASE_MS}    # survives pauses and outages of 10 s")
 
 
 def short_host_name() -> str:
