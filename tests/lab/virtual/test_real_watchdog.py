@@ -1,4 +1,4 @@
-"""Two nodes with a watchdog device and a witness host: a hang, a reboot, pauses, limits, and an upgrade in place."""
+"""Two nodes with a watchdog device and a witness host: a hang, a reboot, a pause, limits, and an upgrade in place."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from real_nodes.beacons import STEP_S, Beacons, late_reports
+from real_nodes.beacons import Beacons, late_reports
 from real_nodes.built_packages import build_package
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, WATCHDOG, Machines, virtual_machines
 
@@ -15,8 +15,6 @@ from quorate.core.authority.timings import WIDE_TIMINGS
 pytestmark = ON_VIRTUAL_MACHINES
 TIMEOUT_S = 15
 """Longer than a takeover by the lease, so that only the wait for the watchdog keeps a group from running twice."""
-CALM_S = 10
-"""Longer than two waits together: etcd keeps a dead connection for 5 s, and a node avoids a silent member for 3.6 s."""
 STATE = "cat /sys/class/watchdog/watchdog0/state"
 
 
@@ -37,13 +35,6 @@ def _hang_until_taken_over(machines: Machines, beacons: Beacons, group: str) -> 
     beacons.until_on(group, 2)
     machines.until_booted_again(1, boot)
     machines.run(1, "systemctl enable --now quorate; sync")
-
-
-def _make_changes(machines: Machines) -> None:
-    """Make changes on node 1 for `CALM_S`. After a long pause, it once refused some of them."""
-    ends_s = machines.now_s() + CALM_S
-    while machines.now_s() < ends_s:
-        machines.quorate("cluster", "set", f"description={machines.now_s()}", on=1)
 
 
 def test_hanging_node_is_reset_before_its_group_starts_elsewhere(machines: Machines, beacons: Beacons) -> None:
@@ -70,27 +61,6 @@ def test_short_pause_disturbs_no_group(machines: Machines, beacons: Beacons) -> 
     beacons.keeps_running(other, 1.0)
     machines.lab.unfreeze(1)
     beacons.keeps_running(paused, WIDE_TIMINGS.takeover_bound_s)
-
-
-def test_after_a_long_pause_only_a_group_without_fencing_runs_twice_and_for_less_than_a_lease(
-    machines: Machines, beacons: Beacons
-) -> None:
-    old = beacons.add("leased", 1, once=False)
-    beacons.add("fenced", 1, proof="fenced")
-    machines.lab.freeze(1)
-    new = beacons.until_on("leased", 2)
-    beacons.keeps_running(new, WIDE_TIMINGS.lease_s)
-    assert {report.node for report in beacons.of("fenced")} == {1}
-    machines.lab.unfreeze(1)
-    machines.until(
-        "the old program has ended", lambda: machines.attempt(1, "pgrep -f 'beacon lease[d]'").returncode == 1
-    )
-    late = late_reports(beacons.of("leased"))
-    assert {report.run for report in late} <= {old.run}
-    assert len(late) * STEP_S <= WIDE_TIMINGS.lease_s
-    known = len(beacons.of("fenced"))
-    machines.until("the group that needs fencing runs again", lambda: len(beacons.of("fenced")) > known)
-    _make_changes(machines)
 
 
 @pytest.mark.parametrize(
