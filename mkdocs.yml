@@ -52,6 +52,7 @@ nav:
       - howto/quorum-disk.md
       - howto/light-witness.md
       - howto/fencing.md
+      - howto/virtual-nodes.md
       - howto/watchdog.md
       - howto/silent-networks.md
   - Administration:

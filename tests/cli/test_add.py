@@ -358,7 +358,8 @@ def test_status_warns_from_the_first_disk_until_somebody_chooses_the_lease(line:
     line.run("cluster", "set", "profile=default")
     assert "lease_not_chosen" not in line.run("status", "--json")
     line.run(*add_disk("one"))
-    assert "lease_ms=12000 (recommended: survives outages of 10 s; takeover within 14.8 s)" in line.printed[-1]
+    advice = "lease_ms=12000 (recommended: survives pauses and outages of 10 s; takeover within 14.8 s)"
+    assert advice in line.printed[-1]
     assert "lease_ms=1400 (as now: killed after 1.4 s; takeover within 2.2 s)" in line.printed[-1]
     assert "lease_not_chosen" not in line.run(*add_disk("two"), "--json")
     assert "lease_not_chosen" in line.run("status", "--json")
