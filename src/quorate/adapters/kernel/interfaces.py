@@ -23,7 +23,7 @@ _GET_ROUTE: Final = 26
 _ROUTE = struct.Struct("=BB10x")
 _GROUPS: Final = 0x1 | 0x10 | 0x100  # interfaces, IPv4 addresses, IPv6 addresses
 _UP, _LOOPBACK, _NO_ARP, _LOWER_UP = 0x1, 0x8, 0x80, 0x10000
-_MTU = struct.Struct("=I")
+_NUMBER = struct.Struct("=I")
 _LINK = struct.Struct("=BxHiII")
 _ADDRESS = struct.Struct("=BBBBi")
 _LIFETIME = struct.Struct("=IIII")
@@ -33,6 +33,13 @@ _NO_DUPLICATE_DETECTION: Final = 0x02
 """IFA_F_NODAD: skip duplicate address detection for a new IPv6 address.
 
 DAD would leave the address unusable for a second. The caller has already run its own, faster probe."""
+_NO_PREFIX_ROUTE: Final = 0x200
+_FLAGS, _METRIC = 8, 9
+_IPV6_ROUTE_METRIC: Final = 7400
+"""With a metric of its own, an address gets its own route to the subnet.
+
+IPv6 addresses with the same metric share that route. The kernel would give it the short lifetime of a virtual IP, and
+the node would lose its subnet soon after the virtual IP has left."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,8 +117,17 @@ class RouteSocket:
         name = socket.if_indextoname(interface_index)
         Path(f"/proc/sys/net/ipv4/conf/{name}/promote_secondaries").write_text("1")
 
-    def add_address(self, address: InterfaceAddress, valid_s: int) -> None:
-        """Add an address with a lifetime of `valid_s` seconds, or reset its lifetime."""
+    def add_address(self, address: InterfaceAddress, valid_s: int, *, is_first: bool = False) -> None:
+        """Add an address with a lifetime of `valid_s` seconds, or reset its lifetime if this is not the first call."""
+        if ":" not in address.address:
+            self._set_address(address, valid_s, b"")
+            return
+        if is_first:  # somebody may have added it without a lifetime, and then it still shares the node's route
+            flags = _NUMBER.pack(_NO_DUPLICATE_DETECTION | _NO_PREFIX_ROUTE)
+            self._set_address(address, valid_s, netlink.encode_attribute(_FLAGS, flags))
+        self._set_address(address, valid_s, netlink.encode_attribute(_METRIC, _NUMBER.pack(_IPV6_ROUTE_METRIC)))
+
+    def _set_address(self, address: InterfaceAddress, valid_s: int, attributes: bytes) -> None:
         value = netlink.pack_address(address.address)
         # A preferred lifetime of 0 makes an IPv6 address deprecated: it accepts traffic, but is not selected as the
         # source of outgoing connections.
@@ -120,7 +136,7 @@ class RouteSocket:
         body = (
             _address_body(address) + netlink.encode_attribute(2, value) + netlink.encode_attribute(1, value) + lifetime
         )
-        self.change(_NEW_ADDRESS, netlink.NLM_F_CREATE | netlink.NLM_F_REPLACE, body)
+        self.change(_NEW_ADDRESS, netlink.NLM_F_CREATE | netlink.NLM_F_REPLACE, body + attributes)
 
     def delete_address(self, address: InterfaceAddress) -> bool:
         """Remove an address from its interface. Return True if the interface had the address."""
@@ -264,6 +280,6 @@ def _link(message: netlink.Message) -> Link:
         has_link=bool(flags & _UP) and bool(flags & _LOWER_UP),
         loopback=bool(flags & _LOOPBACK),
         hardware_address=found.get(1, b"").hex(":"),
-        mtu=_MTU.unpack(mtu)[0] if len(mtu) == _MTU.size else 0,
+        mtu=_NUMBER.unpack(mtu)[0] if len(mtu) == _NUMBER.size else 0,
         has_neighbours=not flags & (_LOOPBACK | _NO_ARP),
     )

@@ -126,7 +126,7 @@ class AddressTable:
         with self._lock:
             with contextlib.suppress(OSError):  # IPv4 only; without it, lost addresses are re-added
                 self._routes().promote_secondaries(address.interface_index)
-            self._routes().add_address(address, self._lifetime_s)
+            self._routes().add_address(address, self._lifetime_s, is_first=True)
             self._held[address] = on_loss
         self._cached[address] = None
 
