@@ -2,14 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
+import json
+import math
+import selectors
 import socket
 import subprocess
 
 import pytest
-from real_nodes.cable import Namespace, cable, six
+from real_nodes.cable import ADDRESS_6, Namespace, cable, run, six
+from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
+from quorate.adapters.kernel.static_routes import list_static_routes, restore_routes
+from quorate.core.authority.messages import Heartbeat, Peer
+from quorate.core.network.sessions import SessionHeader
 from quorate.node.sentinel.fabric_routes import EtcdPeerRoutes
+from quorate.node.sentinel.heartbeat_sockets import HeartbeatSockets
+from quorate.wire.heartbeat import Frame
 
 __all__ = ["cable"]
 pytestmark = pytest.mark.root
@@ -130,3 +140,87 @@ def test_network_with_a_lower_metric_is_used_after_it_has_worked_for_five_second
         return found
 
     assert owner.inside(prefer) == ["four", None, None, None, None, None, "six", "four"]
+
+
+def create_again(cable: tuple[Namespace, Namespace]) -> None:
+    """Delete the cable and make an equal one, as a restart of the network does with a VLAN, bond or bridge."""
+    owner, client = cable
+    run("ip", "-n", owner.name, "link", "del", "link0")
+    run("ip", "link", "add", "link0", "netns", owner.name, "type", "veth", "peer", "link0", "netns", client.name)
+    for end in cable:
+        run("ip", "-n", end.name, "addr", "add", f"{end.own}/24", "dev", "link0")
+        run("ip", "-n", end.name, "link", "set", "link0", "up")
+
+
+def test_heartbeats_return_after_their_interface_was_created_again(cable: tuple[Namespace, Namespace]) -> None:
+    owner, client = cable
+    selector, received = selectors.DefaultSelector(), []
+
+    def start(node: int) -> HeartbeatSockets:
+        made = HeartbeatSockets(node, b"k" * 32, 7401, selector, lambda network, _: received.append((node, network)))
+        made.set_addresses({1: {"a": owner.own}, 2: {"a": client.own}})
+        return made
+
+    def both_hear() -> bool:
+        for node, sockets in ((1, one), (2, two)):
+            heartbeat = Heartbeat(sender=Peer(node, f"{node}.x"), epoch=1, sent_at=1.0, serial=1)
+            sockets.send(3 - node, "a", Frame(heartbeat, SessionHeader(node, 0, 1)))
+        return set(received) == {(1, "a"), (2, "a")}
+
+    one, two = owner.inside(lambda: start(1)), client.inside(lambda: start(2))
+    try:
+        create_again(cable)
+        owner.inside(one.bind_missing)
+        client.inside(two.bind_missing)
+        turn_until(selector, both_hear)
+    finally:
+        close_sockets(selector)
+
+
+def test_saved_route_returns_on_an_interface_that_was_created_again(cable: tuple[Namespace, Namespace]) -> None:
+    owner, client = cable
+    run("ip", "-n", owner.name, "route", "add", "198.51.100.0/24", "via", client.own, "src", owner.own)
+    saved = owner.inside(list_static_routes)
+    create_again(cable)
+    owner.inside(lambda: restore_routes(saved))
+    assert f"198.51.100.0/24 via {client.own} dev link0 src {owner.own}" in shown(owner, "route")
+
+
+def test_route_on_a_network_that_is_gone_does_not_keep_other_routes_away(cable: tuple[Namespace, Namespace]) -> None:
+    owner, client = cable
+    networks = {1: {"a": owner.own}, 2: {"b": "203.0.113.2"}, 3: {"a": client.own}}
+    fabrics = {node: f"100.64.9.{node}" for node in networks}
+
+    def restore() -> None:
+        fabric = EtcdPeerRoutes(fabrics[1], networks[1], managed=True)
+        fabric.choice.record_route(2, "b")
+        fabric.choice.record_route(3, "a")
+        fabric.restore(fabrics, networks)
+        assert f"{fabrics[3]} via {client.own}" in shown(owner, "route")
+        fabric.close()
+
+    owner.inside(restore)
+
+
+@pytest.mark.parametrize(
+    "before",
+    [
+        ["fd00:77::1/64 valid_lft 3600 preferred_lft 3600"],  # as from a router advertisement
+        ["fd00:77::1/64", f"{ADDRESS_6}/64"],  # the virtual IP is taken over from another program
+    ],
+)
+def test_virtual_ipv6_address_does_not_shorten_the_route_to_its_subnet(cable, before: list[str]) -> None:
+    owner, _ = cable
+    for words in before:
+        run("ip", "-n", owner.name, "address", "add", *words.split(), "dev", "link0", "nodad")
+
+    def hold_and_release() -> None:
+        with contextlib.closing(RouteSocket()) as kernel:
+            address = InterfaceAddress(socket.if_nametoindex("link0"), ADDRESS_6, 64)
+            kernel.add_address(address, 3, is_first=True)
+            kernel.add_address(address, 3)
+            kernel.delete_address(address)
+
+    owner.inside(hold_and_release)
+    routes = json.loads(shown(owner, "-json", "-6", "route", "show", "fd00:77::/64"))
+    assert any(route.get("expires", math.inf) > 1000 for route in routes), routes

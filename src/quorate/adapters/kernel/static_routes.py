@@ -7,10 +7,11 @@ address. Only static routes are saved, because routing daemons and the kernel re
 from __future__ import annotations
 
 import contextlib
+import functools
 import itertools
 import socket
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final
 
@@ -24,8 +25,9 @@ _NEW_ROUTE, _GET_ROUTE = 24, 26
 _HEADER = struct.Struct("=8sI")  # struct rtmsg: eight single bytes, and the flags
 _FAMILY_AT, _PROTOCOL_AT, _SCOPE_AT = 0, 5, 6
 _STATIC: Final = frozenset({3, 4})  # RTPROT_BOOT, RTPROT_STATIC
-_SOURCE, _MULTIPATH, _STATISTICS, _NEXT_HOP_ID = 7, 9, 12, 30
-_NEXT_HOP: Final = frozenset({4, 5, _MULTIPATH, 18, 21, 22})
+_DEVICE, _SOURCE, _MULTIPATH, _STATISTICS, _NEXT_HOP_ID = 4, 7, 9, 12, 30
+_INDEX = struct.Struct("=I")
+_NEXT_HOP: Final = frozenset({_DEVICE, 5, _MULTIPATH, 18, 21, 22})
 """Attributes that the kernel dumps together with a nexthop ID, but rejects together with it."""
 _ON_LINK: Final = 0x4
 """RTNH_F_ONLINK, the only configurable route flag. The others report state, and the kernel rejects them."""
@@ -39,6 +41,8 @@ class StaticRoute:
 
     request: bytes
     source: str
+    device: str = ""
+    """The name of its interface, which `request` then omits. An interface that is created again has a new index."""
 
 
 def list_static_routes() -> list[StaticRoute] | None:
@@ -49,10 +53,17 @@ def list_static_routes() -> list[StaticRoute] | None:
         )
     if len(listed) > MAX_ROUTES:
         return None
-    return [route for message in listed if (route := parse_route(message.body))]
+    name_of = functools.cache(_device_name)
+    return [route for message in listed if (route := parse_route(message.body, name_of))]
 
 
-def parse_route(listed: bytes) -> StaticRoute | None:
+def _device_name(index: bytes) -> str:
+    with contextlib.suppress(OSError):
+        return socket.if_indextoname(*_INDEX.unpack(index))
+    return ""
+
+
+def parse_route(listed: bytes, name_of: Callable[[bytes], str] = _device_name) -> StaticRoute | None:
     """Parse a route from a kernel dump. Return None if it is not static."""
     header, flags = _HEADER.unpack_from(listed)
     if header[_PROTOCOL_AT] not in _STATIC or flags & _CACHED:
@@ -61,9 +72,11 @@ def parse_route(listed: bytes) -> StaticRoute | None:
     if _MULTIPATH in found:
         found[_MULTIPATH] = _without_states(found[_MULTIPATH])
     refused = {_STATISTICS, *(_NEXT_HOP if _NEXT_HOP_ID in found else ())}
+    device = name_of(found[_DEVICE]) if _DEVICE in found.keys() - refused else ""
+    refused |= {_DEVICE} if device else set()
     attributes = b"".join(netlink.encode_attribute(kind, value) for kind, value in found.items() if kind not in refused)
     source = netlink.format_address(found[_SOURCE]) if _SOURCE in found else ""
-    return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source)
+    return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source, device)
 
 
 def _without_states(next_hops: bytes) -> bytes:
@@ -81,4 +94,7 @@ def restore_routes(routes: Iterable[StaticRoute]) -> None:
         for route in sorted(routes, key=lambda one: -one.request[_SCOPE_AT]):  # the route to a gateway comes first
             how = netlink.NLM_F_REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.NLM_F_APPEND
             with contextlib.suppress(OSError):
-                kernel.change(_NEW_ROUTE, netlink.NLM_F_CREATE | how, route.request)
+                request = route.request
+                if route.device:
+                    request += netlink.encode_attribute(_DEVICE, _INDEX.pack(socket.if_nametoindex(route.device)))
+                kernel.change(_NEW_ROUTE, netlink.NLM_F_CREATE | how, request)

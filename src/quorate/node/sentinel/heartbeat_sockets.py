@@ -11,6 +11,7 @@ nodes reply to both addresses, and so can detect the clone.
 from __future__ import annotations
 
 import contextlib
+import errno
 import selectors
 import socket
 from collections.abc import Callable, Iterable, Mapping
@@ -34,7 +35,7 @@ MAX_DATAGRAM_BYTES: Final = 65_535
 LOOPBACK_MTU: Final = 9_000
 """The MTU that is assumed for a loopback interface. Large datagrams for its real MTU, 64 KiB, would only cost time."""
 ANNOUNCEMENT_CHECK_INTERVAL_S: Final = 0.05
-_BIND_TO_DEVICE: Final = 25
+_MAX_DEVICE_NAME_BYTES: Final = 16
 _IP_MTU_DISCOVER: Final = 10
 _IPV6_MTU_DISCOVER: Final = 23
 _NEVER_FRAGMENT: Final = 3
@@ -116,7 +117,7 @@ class HeartbeatSockets:
         self.bind_missing()
 
     def bind_missing(self) -> None:
-        """Open a socket for each local address that has none yet, or has moved to another interface.
+        """Open a socket for each local address that has none yet, or whose interface is not the same any more.
 
         A repeated failure is logged only once.
         """
@@ -124,10 +125,9 @@ class HeartbeatSockets:
         for network, recorded in self.addresses.get(self._node, {}).items():
             address = recorded if recorded in here else self._replacement_address(network, here) or recorded
             device, size = _device(here.get(address), address)
-            bound = self._bound.get(recorded)
-            if bound is not None and (bound.device, bound.size, bound.address) == (device, size, address):
-                continue
-            if bound is not None:
+            if (bound := self._bound.get(recorded)) is not None:
+                if (bound.device, bound.size, bound.address) == (device, size, address) and _has_device(bound.socket):
+                    continue
                 self._close(recorded)
             self._bind(network, recorded, address, device, size)
 
@@ -191,7 +191,7 @@ class HeartbeatSockets:
         try:
             if device:
                 with contextlib.suppress(PermissionError):  # heartbeats also work without root
-                    sock.setsockopt(socket.SOL_SOCKET, _BIND_TO_DEVICE, device.encode())
+                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, device.encode())
             sock.bind((address, self._port))
         except OSError as problem:
             if self._refused.get(address) != str(problem):
@@ -284,6 +284,19 @@ def _in_subnet(peer: str, address: str, own: LocalAddress) -> bool:
         and len(there) == len(here)
         and int.from_bytes(there) >> others == int.from_bytes(here) >> others
     )
+
+
+def _has_device(sock: socket.socket) -> bool:
+    """Return False if the socket's interface was deleted.
+
+    The kernel binds a socket to the index. A VLAN, bond or bridge that is created again has its old name, but a new
+    index.
+    """
+    try:
+        sock.getsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, _MAX_DEVICE_NAME_BYTES)
+    except OSError as problem:
+        return problem.errno != errno.ENODEV
+    return True
 
 
 def _device(own: LocalAddress | None, address: str) -> tuple[str, int]:
