@@ -29,6 +29,7 @@ from quorate.model.cluster.membership import MemberRecord
 from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.problems import error
+from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 from quorate.schema.groups import MoveRequest, NewGroup
@@ -355,7 +356,10 @@ async def test_node_stop_warns_if_the_store_would_lose_its_majority(world: NodeI
     assert [problem.code for problem in both.warnings] == ["no_spare_vote_after_stop"], "node2 gives its vote up, too"
     for node in (2, 3):
         await world.put((f"{keys.INTENT_NODE}{node}", NodeIntent()))
-    (lost,) = (await run(world, lambda v, o: nodes.stop_node(v, "node3", o))).warnings  # node2 lost power
+    after_loss = await run(world, lambda v, o: nodes.stop_node(v, "node3", o))  # node2 lost power
+    assert after_loss.warnings == both.warnings
+    await world.put((f"{keys.INTENT_NODE}3", NodeIntent()), (keys.SPEC_QUORUM, QuorumSpec(dynamic_votes=False)))
+    (lost,) = (await run(world, lambda v, o: nodes.stop_node(v, "node3", o))).warnings
     assert lost.code == "stop_stops_all_groups"
     assert "the groups on the other nodes stop, too" in lost.what
 

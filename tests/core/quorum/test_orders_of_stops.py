@@ -33,7 +33,7 @@ from quorate.model.quorum.member_log import RaftLogPosition
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.daemon.peers import PeerEndpoints
-from quorate.node.etcd.voters import _nodes_losing_vote
+from quorate.node.etcd.voters import _losing_vote
 from quorate.node.setup.force_quorum_plan import build_force_quorum_plan
 
 WITNESS = QUORUM_RESOURCE_VOTER_ID
@@ -107,7 +107,7 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
             made.put(f"{keys.SPEC_NODE}{spec.node}", spec)
             made.member(spec.node, up=spec.node in state.running)
             made.node(spec.node, stopping=spec.node not in state.running - {node})
-        losing = _nodes_losing_vote(made.view)
+        losing = _losing_vote(made.view)
         if state.quorum.model == "light_witness":  # the record must name the other node first
             return (voters - losing or voters) if has_witness else voters
         step = votes.next_vote_step(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
+from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop, votes_to_drop_for_stop
 from quorate.model import keys
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QUORUM_RESOURCE_VOTER_ID, QuorumSpec, QuorumStorageStatus
@@ -48,7 +48,6 @@ def test_last_of_three_nodes_continues_after_the_others_stopped_one_by_one() -> 
     ("made", "why"),
     [
         (voting(3, stopping=(2,)), "the others have a majority"),
-        (voting(3, stopping=(2,), down=(3,)), "it would not help"),
         (voting(2, stopping=(1, 2)), "the whole cluster stops"),
         (voting(2, stopping=(2,), down=(1,)), "nobody is left"),
     ],
@@ -75,3 +74,34 @@ def test_two_stopping_nodes_do_not_leave_the_store_to_their_witness_host() -> No
     assert two.view.voters_up() == {2, QUORUM_RESOURCE_VOTER_ID}
 
     assert not any(should_drop_vote_on_stop(two.view, node) for node in (1, 2))
+
+
+def test_failed_third_node_loses_its_vote_together_with_the_stopping_node() -> None:
+    three = voting(3, down=(3,), stopping=(2,))
+    assert votes_to_drop_for_stop(three.view, 2) == {2, 3}
+    three.put(f"{keys.SPEC_NODE}3", NodeSpec(node=3, name="n3", votes=0, vote_pending=True))
+    assert votes_to_drop_for_stop(three.view, 2) == {2, 3}, "it does not change its mind on the way"
+    three.put(f"{keys.SPEC_NODE}3", NodeSpec(node=3, name="n3", votes=0))
+    assert votes_to_drop_for_stop(three.view, 2) == {2}
+
+
+def test_failed_node_keeps_its_vote_if_that_of_the_stopping_node_is_enough() -> None:
+    assert votes_to_drop_for_stop(voting(4, down=(4,), stopping=(2,)).view, 2) == {2}
+
+
+@pytest.mark.parametrize(
+    ("kind", "reached", "dropped"),
+    [
+        ("witness", (False, False), {2, QUORUM_RESOURCE_VOTER_ID}),
+        ("witness", (False,), set()),  # a node has not reported yet
+        ("witness", (False, True), set()),
+        ("directory", (False, False), set()),
+    ],
+)
+def test_witness_host_loses_its_vote_for_a_stop_only_if_no_node_reaches_it(kind, reached, dropped) -> None:
+    two = voting(2, stopping=(2,))
+    two.put(keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind=kind, path="w:7422", votes=1))
+    for node, one in enumerate(reached, 1):
+        incarnation = two.view.authority.up()[node].record.incarnation
+        two.put(keys.node_status_key(node, "quorum"), QuorumStorageStatus(incarnation=incarnation, reached=one))
+    assert votes_to_drop_for_stop(two.view, 2) == dropped

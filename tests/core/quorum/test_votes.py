@@ -214,6 +214,20 @@ def test_two_nodes_with_a_quorum_resource_always_keep_all_three_votes() -> None:
     assert store.voters == {0, 1, 2}
 
 
+def test_failed_witness_host_loses_its_vote_before_the_stopping_node_and_gets_it_back() -> None:
+    store = two_nodes_and_disk()
+    witness = store.next_id
+    store.change(runs=False, placed=False, quorum_must_leave=True)
+    store.node(2, weight=0)
+    store.settle()
+    assert (store.removed, store.voters, store.picture.storage) == ([witness, 2], {1}, True)
+    store.change(placed=True, quorum_must_leave=False)
+    store.node(2, weight=1)
+    store.nodes_join()
+    store.settle()
+    assert store.voters == {0, 1, 2}
+
+
 def test_quorum_member_moves_to_the_node_that_controls_the_storage() -> None:
     store = two_nodes_and_disk()
     members = tuple(replace(m, in_place=m.voter != QUORUM_RESOURCE_VOTER_ID) for m in store.picture.members)

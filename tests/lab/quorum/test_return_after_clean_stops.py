@@ -10,7 +10,7 @@ import contextlib
 import pytest
 from promises import check_nothing_lost
 from real_nodes.forcing import TIMEOUT_S, force_as_told, shut_down, start, stop_node, until_status_says, until_voting
-from real_nodes.made_labs import group_names, namespaced, on_loopback, quorate_output, seen_from_here, shown
+from real_nodes.made_labs import group_names, namespaced, on_loopback, quorate_output, seen_from_here, shown, voters_up
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
 
@@ -173,3 +173,40 @@ def test_first_of_two_needs_no_command_with_the_witness_host_and_one_without_it(
         until_voting(lab, 1, 2)
         check_changes(lab, 1, 1, 2)
         witness.use()
+
+
+def reboot_one_by_one(lab: Lab) -> None:
+    """Reboot node1 and node2 cleanly. The other node must accept a change each time."""
+    for node, other in ((1, 2), (2, 1)):
+        shut_down(lab, node)
+        quorate_output(lab, other, "group", "create", f"by-{other}")
+        start(lab, node)
+        until_voting(lab, 1, 2)
+
+
+def test_two_nodes_reboot_one_by_one_while_their_witness_host_is_down() -> None:
+    with on_loopback("d-stops7", 2) as lab, contextlib.ExitStack() as leaving:
+        Scenario(lab, lambda _: None).bring_up()
+        witness = Witness(lab)
+        leaving.callback(witness.stop)
+        witness.get_vote()
+        witness.stop()
+        until("the witness is missed", lambda: "witness host" not in voters_up(lab, 1), TIMEOUT_S)
+        reboot_one_by_one(lab)
+        witness.start()
+        until("the witness votes again", lambda: "witness host" in voters_up(lab, 1), TIMEOUT_S)
+        lab.power_off(1)
+        until("node1 is missed", lambda: set(voters_up(lab, 2)) == {"node2", "witness host"}, TIMEOUT_S)
+        check_changes(lab, 2, 1, 2)
+
+
+def test_two_nodes_reboot_one_by_one_while_the_third_is_down() -> None:
+    with on_loopback("d-stops8", 3) as lab:
+        Scenario(lab, lambda _: None).bring_up()
+        until_voting(lab, 1, 2, 3)
+        lab.power_off(3)
+        until("node3 is missed", lambda: set(voters_up(lab, 1)) == {"node1", "node2"}, TIMEOUT_S)
+        reboot_one_by_one(lab)
+        start(lab, 3)
+        until_voting(lab, 1, 2, 3)
+        check_changes(lab, 3, 1, 2)

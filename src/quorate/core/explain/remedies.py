@@ -197,8 +197,13 @@ def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) 
     if others := [n for n in missing if n not in off]:
         steps.append(f"solve the reported problem of {_names(view, others)}")
     if QUORUM_RESOURCE_VOTER_ID in now.voters - now.up:
-        steps.append("bring the quorum storage back: quorate quorum show")
+        steps.append(_bring_back_quorum_resource(view))
     return "; ".join(steps)
+
+
+def _bring_back_quorum_resource(view: ClusterView) -> str:
+    voter = "witness host" if view.quorum_spec.kind == "witness" else "quorum storage"
+    return f"bring the {voter} back: quorate quorum show"
 
 
 def _nodes_to_start(view: ClusterView, nodes: Iterable[int], wall_s: float) -> list[int]:
@@ -215,7 +220,7 @@ def steps_to_restore_majority(view: ClusterView) -> str:
     missing = sorted(now.voters - now.up - {QUORUM_RESOURCE_VOTER_ID})
     steps = [f"start {_names(view, missing)}; on a node that already runs, see: quorate status"] if missing else []
     if QUORUM_RESOURCE_VOTER_ID in now.voters - now.up:
-        steps.append("bring the quorum storage back: quorate quorum show")
+        steps.append(_bring_back_quorum_resource(view))
     return "; ".join(steps)
 
 
@@ -246,7 +251,8 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
     if spec.model == "disk_only":
         return "let the nodes vote, too: quorate quorum set node_and_disk_majority"
     if spec.model in MODELS_WITH_QUORUM_RESOURCE and not spec.votes:
-        return "wait until the quorum resource votes; if it does not, find the reason: quorate quorum show"
+        voter = "witness host" if spec.kind == "witness" else "quorum resource"
+        return f"wait until the {voter} votes; if it does not, find the reason: quorate quorum show"
     maximum = LIGHT_WITNESS_VOTER_COUNT if spec.model in TIE_BREAKER_MODELS else MAX_VOTERS
     able = [n for n, known in sorted(view.nodes.items()) if known.record.weight and not known.record.votes]
     able = [n for n in able if n != spec.lower_priority_node and view.node_intent(n).eviction is None]

@@ -105,6 +105,8 @@ class VoteState(LocalValue):
     """True if the data directory of the quorum resource's member is missing on the quorum storage."""
     is_empty: bool = False
     """True if no node controls the quorum storage, and a node finds it without the claim of this cluster."""
+    quorum_must_leave: bool = False
+    """True if the witness host has failed, and its vote would cost the majority when a node has stopped."""
     violation: str = ""
     """The reason that blocks giving the quorum storage a vote, such as an unreachable storage; empty if none."""
     record_open: str = ""
@@ -260,6 +262,8 @@ def _quorum_step(vote_state: VoteState) -> VoteStep | None:
         return None  # a tie-breaker has no etcd member
     if mine is None:
         return _add_quorum_resource(vote_state)
+    if vote_state.quorum_must_leave:
+        return _remove_quorum_resource(vote_state, mine)
     name = f"{mine.id:x}"
     if mine.learner:
         if (vote_state.lacks_data or vote_state.is_empty) and vote_state.quorum_member == name:

@@ -16,7 +16,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import is_evicted_and_down, must_remove_etcd_member, should_give_up_vote
 from quorate.core.quorum.quorum_health import forced_out_voters, quorum_vote_obstacle
-from quorate.core.quorum.vote_of_stopping_node import should_drop_vote_on_stop
+from quorate.core.quorum.vote_of_stopping_node import is_going_away, votes_to_drop_for_stop
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -78,10 +78,12 @@ class VoterTask:
                 if known != self._decision_inputs():
                     continue  # a new record may be about a member that this list does not have yet
                 step = votes.next_vote_step(self.vote_state(members)) if context.leads() else None
-                if step is not None:
+                if step is None:
+                    self.wait_reason = ""
+                else:
                     await self._execute(step)
-                    continue
-                self.wait_reason = ""
+                    if not (isinstance(step, votes.VoteWait) and self._waits_for_witness()):
+                        continue
                 checked, checked_at = known, loop.time()
             except (EtcdError, StoreError) as problem:
                 log.retry("votes", detail=f"the votes cannot be changed yet: {problem}")
@@ -91,7 +93,7 @@ class VoterTask:
         nodes = tuple((n, known.revision) for n, known in sorted(view.nodes.items()))
         statuses = tuple((n, known.revision) for n, known in sorted(view.quorum_statuses.items()))
         up = tuple(sorted(view.authority.up()))
-        left = tuple(sorted(_nodes_losing_vote(view)))
+        left = tuple(sorted(_losing_vote(view)))
         forced = view.forced.revision if view.forced is not None else 0
         return (nodes, statuses, up, forced, left, view.quorum.revision if view.quorum else 0, self._context.leads())
 
@@ -101,13 +103,22 @@ class VoterTask:
         These changes are urgent because a node that shuts down waits only briefly for the removal of its vote.
         """
         view = self._context.view
-        return self._unfinished() or bool(_nodes_losing_vote(view) & view.authority.voters)
+        return self._unfinished() or bool(_losing_vote(view) & view.authority.voters)
 
     def _unfinished(self) -> bool:
-        spec = self._context.view.quorum_spec
-        wanted = spec.model in MODELS_WITH_QUORUM_RESOURCE
+        view = self._context.view
+        spec = view.quorum_spec
+        wanted = spec.model in MODELS_WITH_QUORUM_RESOURCE and not self._waits_for_witness()
         left_over = spec.model == "node_majority" and bool(spec.kind)
-        return bool(self._context.view.authority.pending_voters) or wanted != bool(spec.votes) or left_over
+        return bool(view.authority.pending_voters) or wanted != bool(spec.votes) or left_over
+
+    def _waits_for_witness(self) -> bool:
+        """Return True if the witness host has no vote and does not respond.
+
+        That can last for weeks, and needs no polling: its return changes the nodes' reports.
+        """
+        view = self._context.view
+        return view.quorum_spec.kind == "witness" and not view.quorum_spec.votes and not view.quorum_member_report()
 
     def may_vote(self, members: tuple[Member, ...]) -> bool:
         """Return True if this node is up and may get a vote, given etcd's current `members`."""
@@ -123,7 +134,7 @@ class VoterTask:
         up = view.authority.up().keys() - view.authority.awaiting_fencing()
         holder = view.quorum_holder()
         storage_status = view.quorum_member_report()
-        losing_vote = _nodes_losing_vote(view)
+        losing_vote = _losing_vote(view)
         nodes = {
             node: NodeVote(
                 bool(k.record.votes),
@@ -148,6 +159,7 @@ class VoterTask:
             lacks_data=storage_status is not None and storage_status.lacks_data,
             is_empty=not holder
             and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_status, up)),
+            quorum_must_leave=QUORUM_RESOURCE_VOTER_ID in losing_vote,
             violation=quorum_vote_obstacle(view),
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,
@@ -220,10 +232,11 @@ class VoterTask:
         await self._context.store.commit(guards, [Put(key, encode(value))])
 
 
-def _nodes_losing_vote(view: ClusterView) -> set[int]:
+def _losing_vote(view: ClusterView) -> set[int]:
     if view.quorum_spec.model in TIE_BREAKER_MODELS:
         return {node for node in view.nodes if should_give_up_vote(view, node)}
-    return {node for node in view.nodes if must_remove_etcd_member(view, node) or should_drop_vote_on_stop(view, node)}
+    dropped = (votes_to_drop_for_stop(view, node) for node in view.nodes if is_going_away(view, node))
+    return {node for node in view.nodes if must_remove_etcd_member(view, node)}.union(*dropped)
 
 
 def _witness_url(spec: QuorumSpec) -> str:
