@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 import msgspec
 import pytest
 from loop_clock import in_virtual_time
+from real_nodes.cable import cable, run
 from servers.cloud_program import ADDRESS, TOKEN, Cloud
 from werkzeug.serving import make_server
 from werkzeug.wrappers import Request
@@ -18,11 +19,12 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
+from quorate.resources.cloud.reply_route import route_replies
 from quorate.resources.cloud.resource import CloudAddress
 from quorate.sdk.facilities import CallEnd
 from quorate.sdk.memory import MemoryContext, World
 
-__all__ = ["in_virtual_time"]
+__all__ = ["cable", "in_virtual_time"]
 
 
 class Commanded:
@@ -164,8 +166,46 @@ async def test_aws_takes_a_private_address_from_another_machine(cloud: Served) -
     cloud.owner = "2"
     provider = await cloud.provider(1, provider="aws-private", address="10.77.9.80")
     assert await provider.other_target()
+    cloud.is_moving = True
     await provider.assign()
+    assert "previous" in await provider.other_target(), "the API alone does not prove that traffic arrives"
+    cloud.is_moving = False
     assert (await provider.other_target(), cloud.owner) == ("", "1")
+
+
+async def test_aws_prefers_the_network_interface_of_the_default_route(cloud: Served) -> None:
+    cloud.device_numbers = {"02:02": 2, "02:00": 0, "02:01": 1}
+    assert (await cloud.provider(1, provider="aws-private", address="10.77.9.80")).second_interface is None
+    del cloud.device_numbers["02:00"]
+    assert (await cloud.provider(1, provider="aws-private", address="10.77.9.80")).second_interface.mac == "02:01"
+
+
+@pytest.mark.root
+async def test_replies_from_an_address_of_a_second_interface_leave_through_it(cloud: Served, cable) -> None:
+    node, mac = cable[0].name, "02:00:00:00:00:01"
+    for words in (
+        f"link add second address {mac} up type veth peer name its-peer",
+        "link set its-peer up",
+        "address add 10.77.9.5/24 dev second",
+        "address add 10.77.9.80/32 dev lo",
+        f"route add default via {cable[1].own}",
+    ):
+        run("ip", "-n", node, *words.split())
+
+    async def inside(words: Sequence[str], _: Mapping[str, str]) -> CallEnd:
+        process = await asyncio.create_subprocess_exec(
+            "ip", "-n", node, *words[1:], stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+        )
+        output, _ = await process.communicate()
+        return CallEnd(exit_code=process.returncode, output=output.decode())
+
+    cloud.device_numbers = {mac: 1}
+    provider = await cloud.provider(1, provider="aws-private", address="10.77.9.80")
+    for _ in range(2):
+        await route_replies(inside, "10.77.9.80", provider.second_interface)
+    ask = ("ip", "route", "get", "198.51.100.7")
+    assert "via 10.77.9.1 dev second" in (await inside((*ask, "from", "10.77.9.80"), {})).output
+    assert "dev link0" in (await inside(ask, {})).output
 
 
 @pytest.mark.needs("cloud")

@@ -29,6 +29,9 @@ class Cloud:
     def __init__(self) -> None:
         self.may_only_read = False
         self.interfaces = {machine: f"eni-{machine}" for machine in "123"}
+        self.device_numbers = {"02:00": 0}
+        self.is_moving = False
+        """True while the API of AWS shows the new owner of an address, but the metadata service does not."""
         self.tables: list[str] = []
         self.owner = self.held_machine = ""
         self.changes: list[str] = []
@@ -59,7 +62,11 @@ class Cloud:
             case ["latest", "api", "token"] if request.method == "PUT":
                 return Response(TOKEN)
             case ["latest", "meta-data", *path] if request.headers.get("X-aws-ec2-metadata-token") == TOKEN:
-                known = {"region": REGION, "mac": "02:00", "macs": "02:00/", "interface-id": self.interfaces[machine]}
+                known = {"region": REGION, "mac": "02:00", "interface-id": self.interfaces[machine]}
+                known["macs"] = "\n".join(f"{mac}/" for mac in self.device_numbers)
+                known["device-number"] = str(self.device_numbers.get(path[-2])) if path[1:] else ""
+                has_it = machine == self.owner and not self.is_moving
+                known["local-ipv4s"] = f"10.77.9.{machine}" + "\n10.77.9.80" * has_it
                 return Response(known.get(path[-1], SUBNET))
             case ["hetzner", "v1", "metadata", "instance-id"]:
                 return Response(machine)

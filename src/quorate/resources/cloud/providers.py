@@ -32,11 +32,21 @@ class CloudError(Exception):
     """Raised if the cloud does not respond or rejects a request. The message says why."""
 
 
+class SecondInterface(msgspec.Struct, frozen=True, order=True):
+    """A network interface of a machine in the cloud. The default route uses that with the `number` 0."""
+
+    number: int
+    mac: str
+    subnet: str
+
+
 class Provider(ABC):
     """A cloud provider's operations on one address. All methods raise CloudError."""
 
     package: ClassVar[str] = ""
     """The Debian package that contains the provider's CLI."""
+    second_interface: SecondInterface | None = None
+    """The interface that gets the address, unless it is the node's first one. `identify` sets it."""
 
     def __init__(self, settings: Settings, run: CommandRunner) -> None:
         self._settings, self._run, self._address = settings, run, ip_address(settings.address)
@@ -105,7 +115,7 @@ class Provider(ABC):
 
 class _Aws(Provider):
     package = "awscli"
-    _region = _interface = ""
+    _region = _mac = _interface = ""
 
     @property
     @override
@@ -114,15 +124,18 @@ class _Aws(Provider):
 
     @override
     async def identify(self) -> None:
+        query_metadata = await self._metadata_session()
+        self._region = await query_metadata("placement/region")
+        self._mac = await self._choose_mac(query_metadata)
+        self._interface = await query_metadata(f"network/interfaces/macs/{self._mac}/interface-id")
+
+    async def _metadata_session(self) -> Callable[[str], Awaitable[str]]:
         token = await self._metadata("latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
 
         async def query_metadata(path: str) -> str:
             return await self._metadata(f"latest/meta-data/{path}", {"X-aws-ec2-metadata-token": token})
 
-        self._region = await query_metadata("placement/region")
-        self._interface = await query_metadata(
-            f"network/interfaces/macs/{await self._choose_mac(query_metadata)}/interface-id"
-        )
+        return query_metadata
 
     @abstractmethod
     async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
@@ -215,10 +228,17 @@ class AwsPrivateIpProvider(_Aws):
 
     @override
     async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+        found = list[SecondInterface]()
         for mac in (await query_metadata("network/interfaces/macs/")).replace("/", " ").split():
-            if self._is_in(await query_metadata(f"network/interfaces/macs/{mac}/subnet-ipv4-cidr-block")):
-                return mac
-        raise CloudError(f"{self._address} is in no IPv4 subnet of this node; between subnets, use aws-route")
+            if self._is_in(subnet := await query_metadata(f"network/interfaces/macs/{mac}/subnet-ipv4-cidr-block")):
+                if not (number := await query_metadata(f"network/interfaces/macs/{mac}/device-number")).isdecimal():
+                    raise CloudError(f"the response of the metadata service cannot be read: device number {number!r}")
+                found.append(SecondInterface(int(number), mac, subnet))
+        if not found:
+            raise CloudError(f"{self._address} is in no IPv4 subnet of this node; between subnets, use aws-route")
+        chosen = min(found)
+        self.second_interface = chosen if chosen.number else None
+        return chosen.mac
 
     @override
     async def other_target(self) -> str:
@@ -226,7 +246,12 @@ class AwsPrivateIpProvider(_Aws):
         query = "NetworkInterfaces[].PrivateIpAddresses[].PrivateIpAddress"
         which = ("--network-interface-ids", self._interface, "--query", query)
         own = self._parse_json(await self._ec2("describe-network-interfaces", *which), list[str])
-        return "" if str(self._address) in own else "another network interface, or none"
+        if str(self._address) not in own:
+            return "another network interface, or none"
+        # The API shows a move as soon as it is accepted. Only the metadata service shows that it is complete.
+        query_metadata = await self._metadata_session()
+        arrived = (await query_metadata(f"network/interfaces/macs/{self._mac}/local-ipv4s")).split()
+        return "" if str(self._address) in arrived else "its previous network interface"
 
     @override
     async def assign(self) -> None:

@@ -23,6 +23,7 @@ from quorate.model.resources.readiness import ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
+from quorate.resources.cloud.reply_route import route_replies
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_program
@@ -139,7 +140,7 @@ class CloudAddress(ResourceType):
         clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
         while True:
             for pause_s in _pauses(ASSIGN_RETRY_DELAYS_S):
-                if not (problem := await _try_assign(provider)):
+                if not (problem := await self._try_assign(provider)):
                     break
                 self._report(
                     f"clients may not reach {address}, because the cloud has not moved it to this node: {problem}"
@@ -153,7 +154,7 @@ class CloudAddress(ResourceType):
                 try:
                     if target := await provider.other_target():
                         break
-                    problem = await provider.traffic_problem()
+                    problem = await self._route_replies(provider) or await provider.traffic_problem()
                 except CloudError as error:
                     problem = f"{address} pointed at this node, but the cloud cannot be asked now: {error}"
                 self._report(problem or _conflict_warning(address, corrections_s))
@@ -161,6 +162,37 @@ class CloudAddress(ResourceType):
             moved = f"the cloud has pointed {address} at {target}; this node takes it back"
             self.context.log(moved, level="warning")
             self._report(_conflict_warning(address, corrections_s) or moved)
+
+    async def _try_assign(self, provider: Provider) -> str:
+        """Ask the cloud once to route the address to this node. Return "" on success, or an error message."""
+        refusal = ""
+        try:
+            await provider.identify()
+            unrouted = await self._route_replies(provider)
+            try:
+                await provider.assign()
+            except CloudError as problem:  # the address may point here anyway
+                refusal = str(problem)
+            target = await provider.other_target()
+        except CloudError as problem:
+            return refusal or str(problem)
+        return (refusal or f"it still points at {target}") if target else unrouted
+
+    async def _route_replies(self, provider: Provider) -> str:
+        """Set the routes that the address needs, which a restart of the network deletes. Return the error, or ""."""
+        try:
+            if provider.second_interface is not None:
+                await route_replies(self._run_as_root, self.read_settings(Settings).address, provider.second_interface)
+        except CloudError as problem:
+            return str(problem)
+        return ""
+
+    async def _run_as_root(self, argv: Sequence[str], environment: Mapping[str, str]) -> CallEnd:
+        program = Program(arguments=tuple(argv), environment=dict(environment), user="root", uses_cluster=False)
+        try:
+            return await run_one_shot(self.context, program, self.read_settings(Settings).call_timeout_ms)
+        except (ResourceProblem, FacilityError, OSError) as problem:
+            raise CloudError(str(problem)) from problem
 
     def _report(self, problem: str) -> None:
         self._problem = problem
@@ -189,21 +221,6 @@ class CloudAddress(ResourceType):
             raise CloudError(
                 f"{argv[0]} is missing: {install_hint(package)}" if is_missing else str(problem)
             ) from problem
-
-
-async def _try_assign(provider: Provider) -> str:
-    """Ask the cloud once to route the address to this node. Return "" on success, or an error message."""
-    refusal = ""
-    try:
-        await provider.identify()
-        try:
-            await provider.assign()
-        except CloudError as problem:  # the address may point here anyway
-            refusal = str(problem)
-        target = await provider.other_target()
-    except CloudError as problem:
-        return refusal or str(problem)
-    return target and (refusal or f"it still points at {target}")
 
 
 def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
