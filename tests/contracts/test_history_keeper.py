@@ -49,9 +49,17 @@ def test_quorum_resource_with_damaged_data_is_set_again_and_not_rebuilt_as_a_nod
 
 
 def test_store_file_is_wasteful_only_if_it_is_large_and_mostly_empty() -> None:
-    assert not needs_defragmentation(StatusResponse(dbSize=60 * MIB, dbSizeInUse=1 * MIB))
-    assert not needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=200 * MIB))
-    assert needs_defragmentation(StatusResponse(dbSize=300 * MIB, dbSizeInUse=20 * MIB))
+    assert not needs_defragmentation(StatusResponse(version="3.5.30", dbSize=60 * MIB, dbSizeInUse=1 * MIB))
+    assert not needs_defragmentation(StatusResponse(version="3.5.30", dbSize=300 * MIB, dbSizeInUse=200 * MIB))
+    assert needs_defragmentation(StatusResponse(version="3.5.30", dbSize=300 * MIB, dbSizeInUse=20 * MIB))
+
+
+@pytest.mark.parametrize(("risky", "safe"), [("3.4.37", "3.4.38"), ("3.5.22", "3.5.23"), ("3.6.4", "3.7.0")])
+def test_release_whose_defragmentation_can_corrupt_data_is_defragmented_only_when_it_is_full(risky, safe) -> None:
+    old, new = (StatusResponse(version=one, dbSize=300 * MIB, dbSizeInUse=20 * MIB) for one in (risky, safe))
+    assert not needs_defragmentation(old)
+    assert needs_defragmentation(old, full=True)
+    assert needs_defragmentation(new)
 
 
 @pytest.fixture

@@ -107,7 +107,7 @@ def test_untested_series_needs_a_setting_which_allows_no_release_that_damages_da
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("QUORATE_ALLOW_UNTESTED_ETCD", raising=False)
-    program = str(etcd_of("3.7.1", tmp_path))
+    program = str(etcd_of("3.8.1", tmp_path))
     assert "allow_untested_etcd" in check_etcd(Settings(etcd=program)).problems[0].what
     assert codes(Settings(etcd=program, allow_untested_etcd=True)) == []
     monkeypatch.setenv("QUORATE_ALLOW_UNTESTED_ETCD", "1")
@@ -146,7 +146,8 @@ def test_node_does_not_start_with_an_etcd_that_skips_a_series(tmp_path: Path, mo
         ("3.5.28", True),
         ("3.6.0", True),
         ("3.6.9", True),
-        ("3.7.0", False),
+        ("3.7.0", True),
+        ("3.8.0", False),
         ("4.0.0", False),
     ],
 )

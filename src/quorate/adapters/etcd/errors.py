@@ -1,7 +1,7 @@
 """The exceptions that etcd calls raise. An exception does not always mean that the request had no effect.
 
 Once etcd has proposed a request to Raft, the request may still commit long after an error such as "request timed out".
-Only the errors in `NOT_EXECUTED_MESSAGES` prove that etcd 3.4 to 3.6 did not execute the request.
+Only the errors in `NOT_EXECUTED_MESSAGES` prove that etcd 3.4 to 3.7 did not execute the request.
 """
 
 from __future__ import annotations

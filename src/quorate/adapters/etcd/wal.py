@@ -1,6 +1,6 @@
 """Find the last Raft entry in the WAL files (`member/wal`) of a stopped etcd member.
 
-Each record has a length, a type and protobuf data. The format is the same from etcd 3.0 to 3.6. Only metadata, snapshot
+Each record has a length, a type and protobuf data. The format is the same from etcd 3.0 to 3.7. Only metadata, snapshot
 and entry records are parsed. WAL files are preallocated with zeros, so a zero length marks the end.
 """
 

@@ -18,6 +18,9 @@ MIN_VERSION_BEFORE_UPGRADE: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26),
 
 etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at every start (etcd issue 19557)."""
 
+FIRST_SAFE_DEFRAGMENTATION: Final[dict[Version, Version]] = {(3, 4): (3, 4, 38), (3, 5): (3, 5, 23), (3, 6): (3, 6, 5)}
+"""Earlier releases can corrupt their data if a snapshot arrives during a defragmentation (etcd issue 20271)."""
+
 
 class EtcdVersions(Value, frozen=True, kw_only=True):
     """The version of each etcd member, and the version of the data format. Unknown values are empty."""
@@ -62,6 +65,12 @@ def parse_etcd_version(version: str) -> Version:
 def format_version(version: Version) -> str:
     """Format a version tuple as a dotted string, such as "3.5.16"."""
     return ".".join(map(str, version))
+
+
+def defragments_safely(version: str) -> bool:
+    """Return True if a member with this version may be defragmented while the cluster accepts changes."""
+    found = parse_etcd_version(version)
+    return bool(found) and found >= FIRST_SAFE_DEFRAGMENTATION.get(found[:2], ())
 
 
 def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeEtcdUpgrade | None:

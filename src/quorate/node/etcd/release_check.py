@@ -22,7 +22,7 @@ from quorate.node.config.settings import Settings
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import etcd_environment
 
-SUPPORTED_ETCD_VERSIONS_TEXT: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
+SUPPORTED_ETCD_VERSIONS_TEXT: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, 3.6, or 3.7"
 
 ETCD_VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
@@ -105,7 +105,7 @@ def etcd_version_problem(shown: str, *, untested: bool = False) -> str:
     - 3.4.20, 3.5.3, 3.5.4: a single-member cluster could lose an acknowledged write in a crash (etcd issue 14370);
     - 3.5.0 to 3.5.2: a crash under load could leave members with different data (etcd issue 13766);
     - 3.5.5: so could a crash during defragmentation (etcd issue 14685);
-    - 3.7 and later: untested, and accepted only if `untested` or `ALLOW_UNTESTED_ENV_VAR` is set.
+    - 3.8 and later: untested, and accepted only if `untested` or `ALLOW_UNTESTED_ENV_VAR` is set.
     """
     version = parse_etcd_version(shown)
     if version < (3, 4, 20):
@@ -116,7 +116,7 @@ def etcd_version_problem(shown: str, *, untested: bool = False) -> str:
         return f"etcd {shown} can damage data when it crashes under load"
     if version == (3, 5, 5):
         return f"etcd {shown} can damage data when it crashes during defragmentation"
-    if version >= (3, 7, 0) and not untested and os.environ.get(ALLOW_UNTESTED_ENV_VAR) != "1":
+    if version >= (3, 8, 0) and not untested and os.environ.get(ALLOW_UNTESTED_ENV_VAR) != "1":
         return f"Quorate has not been tested with etcd {shown}; allow_untested_etcd in node.toml accepts it"
     return ""
 

@@ -20,6 +20,7 @@ from quorate.adapters.etcd.messages import Member, StatusResponse
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_MEMBER_NAME
+from quorate.model.quorum.etcd_versions import defragments_safely
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -59,10 +60,13 @@ class RevisionHistory:
 def needs_defragmentation(status: StatusResponse, *, full: bool = False) -> bool:
     """Return True if etcd's data file has enough unused space to be worth defragmenting.
 
-    The unused space must exceed `DEFRAG_THRESHOLD_BYTES`. Unless etcd is `full`, it must also exceed half the file.
+    The unused space must exceed `DEFRAG_THRESHOLD_BYTES`. Unless etcd is `full`, it must also exceed half the file,
+    and the release must not risk its data by that. etcd reuses the space anyway.
     """
     waste = status.dbSize - status.dbSizeInUse
-    return waste > DEFRAG_THRESHOLD_BYTES and (full or 2 * waste > status.dbSize)
+    return waste > DEFRAG_THRESHOLD_BYTES and (
+        full or (2 * waste > status.dbSize and defragments_safely(status.version))
+    )
 
 
 def corruption_problem(name: str) -> Problem:
