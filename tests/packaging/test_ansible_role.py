@@ -66,6 +66,9 @@ def test_role_creates_extends_and_upgrades_a_cluster_and_changes_nothing_the_sec
         assert nodes(lab) == {"n1": "0.1", "n2": "0.1", "n3": "0.1"}
         programs = [execute(lab, number, "pgrep -x sleep || true") for number in (1, 2, 3)]
         assert len("".join(programs).split()) == 1
+        execute(lab, 3, "rm /var/cache/quorate.deb")  # as on a node that was installed by hand
+        assert play(lab, newer, "n1,n2,n3", "--check")[0] >= 3
+        assert nodes(lab) == {"n1": "0.1", "n2": "0.1", "n3": "0.1"}
         play(lab, newer, "n1,n2,n3")
         assert nodes(lab) == {"n1": "0.2", "n2": "0.2", "n3": "0.2"}
         assert [execute(lab, number, "pgrep -x sleep || true") for number in (1, 2, 3)] == programs

@@ -24,16 +24,17 @@
     quiet: true
   when: quorate_package | length > 0 and not ansible_check_mode
 
+# With --check, a new package has not been copied, so the copy stands for its installation.
 - name: Install the .deb
   ansible.builtin.apt:
     deb: "{{ quorate_copied.dest }}"
-  when: quorate_package.endswith('.deb')
+  when: quorate_package.endswith('.deb') and not (ansible_check_mode and quorate_copied is changed)
 
 - name: Install the .rpm
   ansible.builtin.dnf:
     name: "{{ quorate_copied.dest }}"
     disable_gpg_check: true # its checksum was checked
-  when: quorate_package.endswith('.rpm')
+  when: quorate_package.endswith('.rpm') and not (ansible_check_mode and quorate_copied is changed)
 
 - name: Install from the repositories
   ansible.builtin.package:
