@@ -171,6 +171,15 @@ def test_postgresql_of_debian_is_refused_as_umbrella_and_moves_as_its_real_unit(
 
 
 @variant
+def test_unit_in_a_cgroup_with_an_escaped_name_is_killed_by_the_cluster(lab: Lab) -> None:
+    unit = "[Service]\nSlice=io-heavy.slice\nKillMode=none\nExecStart=sleep 86434\n"
+    install(lab, {"io.example.shop.service": unit})
+    with group(lab, "shop --type systemd:io.example.shop"):
+        cluster(lab, "group move g --to node2 --wait")
+        check_only_on(lab, 2, "pgrep -xf 'sleep 86434'")
+
+
+@variant
 def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: Lab) -> None:
     unit = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=touch /run/tunnel\nExecStop=rm /run/tunnel\n"
     install(lab, {"tunnel.service": unit})

@@ -38,6 +38,8 @@ _STATE: Final = (
     "Result",
     "MainPID",
     "Slice",
+    "ControlGroup",
+    "RestartSteps",
     "StatusText",
     "Job",
     "WatchdogUSec",
@@ -49,8 +51,9 @@ _NOT_REACHED: Final = re.compile(
     "|disconnected|Broken pipe|Transport endpoint|Remote peer"
 )
 """What systemctl prints while systemd re-executes, as it does after each package upgrade."""
-_RESERVED_NAME: Final = re.compile(r"[_.]|cgroup\.|(cpu|cpuacct|cpuset|io|blkio|memory|devices|pids)\.[^.]*$")
-"""Unit names that systemd escapes with a leading underscore in cgroup paths."""
+_CONTROLLER: Final = re.compile(
+    "cpu|cpuacct|cpuset|io|blkio|memory|devices|pids|bpf-(firewall|devices|foreign|socket-bind|restrict-network-interfaces)"
+)
 
 
 class SystemdFailed(Exception):
@@ -66,7 +69,7 @@ class UnitStatus(LocalValue):
     result: str
     main_pid: int
     cgroup: str
-    """The unit's cgroup, relative to the cgroup root."""
+    """The unit's cgroup, relative to the cgroup root. While the unit does not run, the one that it would get."""
     stop_has_failed: bool
     """True if the unit has failed, and a stop command failed or timed out."""
     has_job: bool
@@ -126,7 +129,6 @@ async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitAnalysis]:
 
 
 def _status(unit: str, found: dict[str, str]) -> UnitStatus:
-    name = f"_{unit}" if _RESERVED_NAME.match(unit) else unit
     command_failed = any(_FAILED_COMMAND.search(found[one]) for one in _STOP_COMMANDS)
     return UnitStatus(
         load=found["LoadState"],
@@ -134,7 +136,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
         sub_state=found["SubState"],
         result=found["Result"],
         main_pid=int(found["MainPID"] or 0),
-        cgroup=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
+        cgroup=found["ControlGroup"] or _future_cgroup(unit, found),
         stop_has_failed=found["ActiveState"] == "failed" and (command_failed or found["Result"] == "timeout"),
         has_job=found["Job"] not in {"", "0"},
         text=found["StatusText"],
@@ -143,11 +145,17 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
     )
 
 
-def _slice_group(name: str) -> str:
-    parts = name.removesuffix(".slice").split("-")
-    if parts == ["", ""]:
-        return ""
-    return "".join(f"/{'-'.join(parts[: count + 1])}.slice" for count in range(len(parts)))
+def _future_cgroup(unit: str, found: dict[str, str]) -> str:
+    """Return the cgroup that a unit gets at its start. systemd escapes names that could be files of the kernel."""
+    parts = [part for part in (found["Slice"] or "system.slice").removesuffix(".slice").split("-") if part]
+    is_since_254 = bool(found["RestartSteps"])  # that release added this property, and escapes more names
+
+    def escaped(name: str) -> str:
+        stem = name.partition(".")[0] if is_since_254 else name.rpartition(".")[0]
+        return f"_{name}" if name.startswith(("_", ".", "cgroup.")) or _CONTROLLER.fullmatch(stem) else name
+
+    slices = (f"{'-'.join(parts[: count + 1])}.slice" for count in range(len(parts)))
+    return "".join(f"/{escaped(name)}" for name in (*slices, unit))
 
 
 async def start_units(*units: str) -> None:

@@ -124,7 +124,13 @@ class SystemdUnitManager(Units):
             why = _exit_reason(status) if status.result != "success" else str(problem)
             raise UnitFailed(f"systemd cannot start {unit}: {why}{await _printed_error(unit, began_s)}") from problem
         status = await self._status(unit)
-        if not status.runs or status.cgroup != handle.control_group:
+        if status.runs and status.cgroup != handle.control_group:
+            await self.stop(unit)
+            raise UnitMissing(
+                f"{unit} runs in the cgroup {status.cgroup}, and not in {handle.control_group}, so the cluster could "
+                "not kill it; give the unit another name or slice"
+            )
+        if not status.runs:
             await self.kill(unit)
             raise UnitFailed(
                 _why_not_active(unit, status) + (await _printed_error(unit, began_s) or f"; see journalctl -u {unit}")
