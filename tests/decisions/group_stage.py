@@ -293,7 +293,7 @@ class GroupStage(Stage):
     def move(self, name: str, rest: str = "") -> Iterable[str]:
         to = re.search(r"\bto (\w+)", rest)
         request = MoveRequest(
-            to=to.group(1) if to else "", return_on_error="back on error" in rest, queue="waiting" in rest
+            to=to.group(1) if to else "", return_on_error="for good" not in rest, queue="waiting" in rest
         )
         ignore = "whatever is locked" in rest
         return self._asked(

@@ -125,7 +125,7 @@ def scenarios(draw: st.DrawFn) -> list[str]:
         node.map("{} returns".format),
         group.map("{} crashes".format),
         st.tuples(group, node).map(lambda w: f"{w[0]} is to move to {w[1]}"),
-        st.tuples(group, node).map(lambda w: f"{w[0]} is to move to {w[1]} back on error"),
+        st.tuples(group, node).map(lambda w: f"{w[0]} is to move to {w[1]} for good"),
         group.map("{} is to move waiting".format),
         group.map("the move of {} is taken back".format),
         st.tuples(group, st.sampled_from(["online", "offline"])).map(lambda w: f"{w[0]} is wanted {w[1]}"),

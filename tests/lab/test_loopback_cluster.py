@@ -95,6 +95,18 @@ def test_group_starts_on_its_preferred_node_and_moves_on_request(lab: Lab) -> No
     quorate_output(lab, 2, "group", "move", "app", "--to", "node1", "--wait")
 
 
+@variant
+def test_move_returns_at_the_first_failure_of_a_program_that_exits_right_after_its_start(lab: Lab) -> None:
+    program = "/bin/sh -c 'test $QUORATE_NODE = node1 && exec sleep 86397; sleep 0.3; echo error: no shop.ini; exit 1'"
+    run_program(lab, "shop", program, "--preferred", "node1")
+    moved = quorate(lab, 1, "group", "move", "shop", "--to", "node2", "--wait")
+    assert (moved.returncode, "no shop.ini" in moved.stderr) == (1, True), moved
+    assert shown(lab, "group", "show", "shop")["owner"] == "node1"
+    assert "failed on the target of the move" in quorate_output(lab, 1, "explain", "group", "shop")
+    assert "shop may not start on node2" in " ".join(quorate(lab, 1, "status").stdout.split())
+    quorate_output(lab, 1, "group", "delete", "--stop", "shop", "--yes")
+
+
 def test_a_new_group_is_empty_and_offline_and_has_an_owner(lab: Lab) -> None:
     def new() -> dict[str, object]:
         return dict(json.loads(quorate_output(lab, 1, "group", "show", "new", "--json")))

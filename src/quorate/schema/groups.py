@@ -28,8 +28,9 @@ class MoveRequest(Value, frozen=True, kw_only=True):
 
     to: str = ""
     """The name of the target node. Empty means the best other node."""
-    return_on_error: bool = False
-    """Move the group back if it does not come online on the target node. A group with replicas always goes back."""
+    return_on_error: bool = True
+    """Move the group back as soon as it fails to start on the target node. With false, it is restarted there, as after
+    any failure. A group with replicas always goes back."""
     queue: bool = False
     """True to queue the request while the group cannot move.
 

@@ -367,6 +367,22 @@ def test_moved_group_returns_if_it_cannot_come_online_on_the_target() -> None:
     assert (back.to, back.cause, back.failovers) == (1, "returned", ())
 
 
+def test_moved_group_returns_at_its_first_failure_until_it_has_run_for_a_moment() -> None:
+    cluster = owned(1)
+    cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, return_on_error=True))
+    cluster.carry_out()
+    cluster.status(states="offline", stopped=True)
+    cluster.carry_out()
+    cluster.intent(persistent_state=True)
+    cluster.status(changed_at_s=1000.0)
+    assert cluster.decide(wall_s=1001.0) is None, "a program that rejects its settings is online for a moment"
+    assert cluster.decide(wall_s=1002.0).assignment.returns_to == 0
+    restarting = ResourceStatus(state="starting", restarts=1, last_failure="it exited")
+    cluster.status(resources=dict.fromkeys(cluster.view.resources_of["g"], restarting))
+    back = cluster.carry_out()
+    assert (back.to, back.cause, back.reasons[0].detail) == (1, "returned", "it exited")
+
+
 def test_failure_after_a_completed_move_is_a_failover_and_not_a_return() -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=GroupMoveRequest(id="m", to=2, return_on_error=True))

@@ -101,7 +101,7 @@ REQUEST_EXAMPLES: Final[Mapping[type[Value], Value]] = {
     one.__class__: one
     for one in (
         NewGroup(name="shop", preferred_owners=("node1", "node2")),
-        MoveRequest(to="node2", return_on_error=True),
+        MoveRequest(to="node2", queue=True),
         ReplicaActionRequest(node="node2"),
         MaintenanceRequest(for_s=3600),
         RenameRequest(name="web-shop"),

@@ -178,7 +178,7 @@ class Groups[M: Mode](Subject[M]):
         name: str,
         *,
         to: str = "",
-        return_on_error: bool = False,
+        return_on_error: bool = True,
         queue: bool = False,
         force: bool = False,
         ignore_locked: bool = False,
@@ -186,9 +186,9 @@ class Groups[M: Mode](Subject[M]):
     ) -> Pending[M]:
         """Move a group to the node `to`, or to the best other node (switchover).
 
-        Raise Refused if no such node can take the group now. With `queue`, the move waits until one can. With
-        `return_on_error`, the group moves back if it does not come online. A running group moves to a node that is
-        not ready for it only with `force`.
+        Raise Refused if no such node can take the group now. With `queue`, the move waits until one can. If the
+        group fails to start there, it moves back at once, unless `return_on_error` is False. A running group moves to
+        a node that is not ready for it only with `force`.
         """
         body = MoveRequest(to=to, return_on_error=return_on_error, queue=queue, force=force)
         return await self._change(api.MOVE_GROUP(name, body=body, ignore_locked=ignore_locked), options)

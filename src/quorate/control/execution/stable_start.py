@@ -13,15 +13,12 @@ from quorate.control.execution.group_state import get_group_assignment, resource
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import WaitCondition, WaitOutcome, wait_for
 from quorate.core.explain.health_check import health_check_result, health_check_warnings
+from quorate.core.failover.moves import STABILITY_PERIOD_S
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
-STABILITY_PERIOD_S = 2.0
-"""How long a newly started program is monitored, in seconds.
-
-A program that daemonizes or rejects its settings has exited by then."""
 RECENT_START_WINDOW_S = 60.0
 """Programs that started more than this many seconds ago are not monitored.
 
@@ -50,6 +47,10 @@ async def wait_until_stable(
         awaited = (spec.critical and resource_status(view, spec).awaits_check for spec in _members(view, started))
         return "pending" if outcome == "done" and (any(awaited) or _has_silent_owner(view, started)) else outcome
 
+    def is_final(view: ClusterView) -> WaitOutcome:
+        assignments = (get_group_assignment(view, spec.group) for spec in _members(view, started))
+        return "pending" if any(one is not None and one.returns_to for one in assignments) else "done"
+
     clock = asyncio.get_running_loop()
     end_s = clock.time() + timeout_s
     while True:
@@ -64,7 +65,11 @@ async def wait_until_stable(
 
         left_s = end_s - clock.time()
         if await wait_for(context, check, min(STABILITY_PERIOD_S, left_s)) == "pending":
-            return "done" if left_s >= STABILITY_PERIOD_S and not context.changes.closed else "pending"
+            if left_s < STABILITY_PERIOD_S or context.changes.closed:
+                return "pending"
+            # The coordinator finishes a move at about the same time. After "done", the group must not return any more.
+            await wait_for(context, is_final, min(STABILITY_PERIOD_S, left_s - STABILITY_PERIOD_S))
+            return "done"
 
 
 async def wait_for_new_health_checks(

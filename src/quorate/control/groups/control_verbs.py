@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from quorate.control.execution import stable_start
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
@@ -13,6 +12,7 @@ from quorate.control.execution.resource_types import TypeCatalogue, retry_with_t
 from quorate.control.execution.wait import WaitOutcome, wait_for
 from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.resource_maintenance import resource_state_problems
+from quorate.core.failover.moves import STABILITY_PERIOD_S
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.units import RELOAD_VERB, SYSTEMD_TYPE_PREFIX
@@ -81,7 +81,7 @@ async def reload_and_watch(context: Context, resource: str) -> str:
             else "failed"
         )
 
-    if await wait_for(context, has_changed, stable_start.STABILITY_PERIOD_S) == "pending":
+    if await wait_for(context, has_changed, STABILITY_PERIOD_S) == "pending":
         return ""
     return f"it did not stay online: {status(context.view).last_failure or 'it was stopped'}"
 

@@ -45,8 +45,9 @@ def start_group_on_node(
         )
     except Refused as refused:
         problems += refused.problems
+    request = MoveRequest(to=target.name, return_on_error=False)  # the group does not run on its owner, either
     try:
-        move = move_group(view, spec.id, MoveRequest(to=target.name), change_context, ignore_locked=ignore_locked)
+        move = move_group(view, spec.id, request, change_context, ignore_locked=ignore_locked)
     except Refused as refused:
         problems += [problem for problem in refused.problems if problem not in problems]
     if online is None or move is None or problems:
@@ -55,7 +56,5 @@ def start_group_on_node(
         return online
     combined = TransactionBuilder(view)
     combined.add(online)
-    combined.add(
-        move_group(combined.view, spec.id, MoveRequest(to=target.name), change_context, ignore_locked=ignore_locked)
-    )
+    combined.add(move_group(combined.view, spec.id, request, change_context, ignore_locked=ignore_locked))
     return with_audit(combined.build(move.result), change_context, "online", "group", f"on {target.name}")

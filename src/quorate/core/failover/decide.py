@@ -142,7 +142,7 @@ def _decide_placed_group(
     ):
         return NO_CHANGE
     if current.returns_to or current.failed_starts:
-        return finish_successful_move(current)
+        return finish_successful_move(view, current, status, decision_time)
     if not should_group_be_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
         return NO_CHANGE
     return (

@@ -6,7 +6,11 @@ changes no settings of the group.
 
 from __future__ import annotations
 
+import math
+from typing import Final
+
 from quorate.core.failover.decision import (
+    NO_CHANGE,
     DecisionResult,
     build_run_assignment,
     build_stop_assignment,
@@ -28,10 +32,16 @@ from quorate.model.resources.workload import (
     Assignment,
     GroupMoveRequest,
     GroupSpec,
+    GroupStatus,
     Reason,
     should_be_online,
     should_group_be_online,
 )
+
+STABILITY_PERIOD_S: Final = 2.0
+"""How long a newly started program is monitored, in seconds.
+
+A program that daemonizes or rejects its settings has exited by then."""
 
 
 def decide_move(
@@ -74,12 +84,13 @@ def decide_move(
     stay = tuple(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
     )
+    returns = move.return_on_error and should_group_be_online(view.intent(group.id))
     made = replace(
         build_stop_assignment(current, target, "moved", (why, chosen), decision_time),
         failovers=(),
         clear_failures=view.intent(group.id).clear_failures,
         no_failback_to=() if move.starts else stay,
-        returns_to=current.owner if move.return_on_error or replicated_resource(view, group.id) else 0,
+        returns_to=current.owner if returns or replicated_resource(view, group.id) else 0,
     )
     return result_from_assignment(made, current.owner, target)
 
@@ -153,8 +164,16 @@ def roll_back_failed_move(
     return result_from_assignment(replace(back, no_failback_to=stay), current.owner, home)
 
 
+def _returns_at_once(view: ClusterView, current: Assignment) -> bool:
+    """Return True if the first failure ends a move. After a requested move, restarts would only prolong the outage.
+
+    A replicated database uses up its restarts first, because its return is another switchover.
+    """
+    return current.cause == "moved" and replicated_resource(view, current.group) is None
+
+
 def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
-    """Return why the group has definitely failed to start on its owner; None if it started or still may.
+    """Return why the group has failed to start on its owner; None if it started or still may.
 
     This includes failures that trigger no failover, such as a resource failing with an untested configuration.
     """
@@ -169,13 +188,25 @@ def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
             continue
         if one.state == "cannot_here" or (one.exhausted and one.state in FAILED_STATES):
             return Reason(code="resource_failed_for_good", subject=spec.name, detail=one.detail)
+        if one.restarts and _returns_at_once(view, current):
+            return Reason(code="resource_failed_after_move", subject=spec.name, detail=one.last_failure)
     return None
 
 
-def finish_successful_move(current: Assignment) -> DecisionResult:
-    """Finish a successful move, so that later failures do not return the group to its previous node.
+def finish_successful_move(
+    view: ClusterView, current: Assignment, status: GroupStatus, decision_time: DecisionTime
+) -> DecisionResult:
+    """Finish a move once the group is stable, so that later failures do not return it to its previous node.
 
     Also remove the failovers after failed starts from the group's failover count, because they interrupted no service.
     """
+    if current.returns_to and _returns_at_once(view, current):
+        critical = {spec.id for spec in view.resources_of.get(current.group, {}).values() if spec.critical}
+        online = [one for own, one in status.resources.items() if own in critical and one.state == "online"]
+        if any(one.awaits_check for one in online):
+            return NO_CHANGE
+        started_s = (decision_time.clamp_to_past(one.changed_at_s) for one in online if one.changed_at_s)
+        if (stable_s := max(started_s, default=-math.inf) + STABILITY_PERIOD_S) > decision_time.wall_s:
+            return DecisionResult(next_check_s=stable_s)
     failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
     return result_from_assignment(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

@@ -225,6 +225,8 @@ class GroupController:
         )
         if not stopping:
             self._gave_up = None if in_maintenance else why_leave
+        elif assignment.cause == "returned":  # a move fails before the restarts are used up
+            self._gave_up = self._gave_up or next(iter(assignment.reasons), None)
         status = GroupStatus(
             group=self.group,
             incarnation=assignment.incarnation,
