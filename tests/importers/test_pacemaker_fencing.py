@@ -143,3 +143,17 @@ def test_quorum_policy_is_reported_and_leaves_the_file_fit_for_a_new_cluster(pol
     resources = device("f", "pcmk_host_list=n1,n2,n3")
     result = from_pacemaker(cib(resources, options=f"no-quorum-policy={policy}"))
     assert (result.codes, result.configuration) == ({code}, from_pacemaker(cib(resources)).configuration)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        "stonith-enabled=true stonith-action=off stonith-timeout=90s",
+        "fencing-enabled=true fencing-action=off fencing-timeout=90s",
+        "stonith-enabled=false stonith-timeout=20s fencing-enabled=true fencing-action=off fencing-timeout=90s",
+    ],
+)
+def test_options_count_under_their_old_and_new_names(options: str) -> None:
+    result = from_pacemaker(cib(device("f", "pcmk_host_list=n1,n2,n3"), options=options))
+    settings = result.configuration.fence_devices["f"].settings
+    assert (settings.get("action", "off"), settings["timeout_s"], result.codes) == ("off", 90, set())

@@ -20,7 +20,10 @@ PACEMAKER_INTERNAL_OPTIONS: Final = {
     *("join-integration-timeout", "join-finalization-timeout", "crmd-integration-timeout", "crmd-finalization-timeout"),
     *("transition-delay", "crmd-transition-delay", "transition-idle-timeout", "cluster-ipc-limit", "batch-limit"),
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
+    "cancel-removed-actions",
 }
+RENAMED_OPTIONS: Final = {f"stonith-{name}": f"fencing-{name}" for name in ("enabled", "action", "timeout")}
+"""Pacemaker 3 has new names for these options. A CIB can have both names, and then the new one counts."""
 REDUNDANT_OPTION_VALUES: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
@@ -29,6 +32,7 @@ REDUNDANT_OPTION_VALUES: Final = {
     "startup-fencing": TRUE_VALUES,
     "enable-startup-probes": TRUE_VALUES,
     "stop-orphan-resources": TRUE_VALUES,
+    "stop-removed-resources": TRUE_VALUES,
     "start-failure-is-fatal": FALSE_VALUES,
     "maintenance-mode": FALSE_VALUES,
     "stop-all-resources": FALSE_VALUES,
@@ -43,6 +47,9 @@ TYPES_NOT_NEEDING_FENCING: Final = ("ip_address", "postgresql", "redis", "ocf-re
 def read_options(report: ImportReport, cib: CibElement) -> NvPairs:
     """Return the CIB's cluster options, and record in the import report how each is handled."""
     options = read_nvpairs(report, "cluster_property_set", cib.first("crm_config"))
+    for old, new in RENAMED_OPTIONS.items():
+        if (pair := options.pop(old, None)) is not None and options.setdefault(new, pair) is not pair:
+            report.mark_unneeded(pair.part)
     for pair in options.values():
         value = pair.value.lower()
         if pair.name in PACEMAKER_INTERNAL_OPTIONS or value in REDUNDANT_OPTION_VALUES.get(pair.name, ()):
@@ -105,7 +112,7 @@ def import_fencing_requirement(
 
     Warn about nodes without a fence device. If STONITH is disabled, warn if an imported resource needs fencing.
     """
-    report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
+    report, option = drafts.report, options.get("fencing-enabled")
     part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]
     if len(nodes) == 2:  # Corosync's two_node is not in the CIB
