@@ -64,6 +64,15 @@ def test_unready_node_is_shown_in_status_preview_and_metrics(nodes: TwoNodes, re
     assert {one.labels["group"]: one.value for one in unready.samples} == {"web": 1, "database": 0}
 
 
+def test_what_no_node_could_check_is_said_once(nodes: TwoNodes, resource: str) -> None:
+    unknown = ResourceReadiness(findings=(Finding(code="no_config_test", what="there is no test", is_checked=False),))
+    for node in (1, 2):
+        finds(nodes, node, {resource: unknown})
+    checked = run(nodes, "validate --group web")
+    assert "node1 ready node2 ready On all nodes" in checked
+    assert checked.count("there is no test") == 1
+
+
 @pytest.mark.parametrize("words", ["group move web", "group move web --to node2", "node drain node1"])
 def test_planned_move_to_an_unready_node_needs_force(nodes: TwoNodes, resource: str, words: str) -> None:
     finds(nodes, 2, {resource: FAILS})

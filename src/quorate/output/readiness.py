@@ -27,11 +27,11 @@ def readiness_page(found: GroupReadiness) -> Page:
         sections.append(Section(sentences=(late,)))
     if silent := [one.node for one in found.nodes if one.state == "unknown" and not one.findings]:
         sections.append(Section(sentences=(f"there is no result from {join_names(silent)}; see: quorate status",)))
-    sections += (
-        Section(f"On {one.node}", sentences=tuple(map(finding_text, one.findings)))
-        for one in found.nodes
-        if one.findings
-    )
+    texts = {one.node: [*map(finding_text, one.findings)] for one in found.nodes}
+    first, *others = texts.values() or [[]]
+    common = [text for text in first if others and all(text in one for one in others)]
+    own = {f"On {node}": [text for text in one if text not in common] for node, one in texts.items()}
+    sections += (Section(title, sentences=tuple(one)) for title, one in {**own, "On all nodes": common}.items() if one)
     if found.drift:
         sentences = [f"{one.what} ({DRIFT_STATES[one.state]})" for one in found.drift]
         if any(one.state != "accepted" for one in found.drift):
