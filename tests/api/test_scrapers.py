@@ -22,6 +22,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import EvictedNode
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.security.shared_keys import KeyRotation
 from quorate.model.security.users import MetricsEndpoint
 from quorate.node.config.paths import FilePaths
@@ -67,6 +68,12 @@ async def scrape(directory: Path, ca_file: str, target: str = "") -> None:
     target = target or json.loads((directory / "targets.json").read_text())[0]["targets"][0]
     async with httpx2.AsyncClient(verify=context, trust_env=False, timeout=60) as http:
         (await http.get(f"https://{target}/metrics", headers={SCRAPE_HEADER: "10"})).raise_for_status()
+
+
+async def test_target_is_on_a_network_that_is_not_only_for_heartbeats(rest: Rest) -> None:
+    await rest.world.put((keys.SPEC_NETWORK + "a", NetworkSpec(id="a", name="a", prefixes=(), role="cluster")))
+    (found,) = json.loads((await issue(rest) / "targets.json").read_text())
+    assert found["targets"][1] == f"{node_spec(3).addresses['b']}:7405"
 
 
 async def warnings(rest: Rest) -> list[str]:

@@ -50,9 +50,11 @@ def test_refused_certificate_leaves_no_directory_and_an_existing_directory_gets_
     )
     assert not (tmp_path / "alpha-ann").exists()
     (tmp_path / "alpha-ann").mkdir()
-    assert "directory_unusable" in line.run("user", "certificate", "ann", "--role", "viewer", status=2)
-    assert list((tmp_path / "alpha-ann").iterdir()) == []
+    command = ("user", "certificate", "ann", "--role", "viewer")
+    assert "directory_unusable" in line.run(*command, "--directory", "alpha-ann", status=2)
     assert json.loads(line.run("user", "list", "--json"))["users"] == []
+    assert "copy the directory alpha-ann-2 " in line.run(*command), "a reminder's command works a second time"
+    assert list((tmp_path / "alpha-ann").iterdir()) == []
 
 
 def problems(line: CommandLine) -> list[dict[str, str]]:

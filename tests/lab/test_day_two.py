@@ -51,7 +51,7 @@ def codes(lab: Lab) -> set[str]:
 
 
 def give_files_to_prometheus(lab: Lab) -> None:
-    run(lab, of_page("metrics.md", "user certificate prometheus").replace("prometheus-alpha", f"{SHARED}/new"))
+    run(lab, of_page("metrics.md", "user certificate prometheus") + f" --directory {SHARED}/new")
     execute(
         lab, MONITOR, f"mkdir -p /etc/prometheus/quorate; mv {SHARED}/new/* /etc/prometheus/quorate; rmdir {SHARED}/new"
     )

@@ -126,12 +126,12 @@ def test_network_that_carries_nothing_is_reported_once() -> None:
 
 
 def test_losses_delays_and_large_packets_are_reported_for_their_path() -> None:
-    key = "n1", "n3", NETWORKS[0]
+    key, other = ("n1", "n3", NETWORKS[0]), ("n1", "n2", NETWORKS[0])
     assert found(report(paths={key: {"received": 45}})) == {("warning", "validation_packets_lost", "node.n3")}
     assert found(report(paths={key: {"large_arrive": False}})) == {
         ("error", "validation_large_packets_lost", "node.n3")
     }
-    assert found(report(paths={key: {"round_trip_us": 900_000}})) == {
+    assert found(report(paths={key: {"round_trip_us": 900_000}, other: {"round_trip_us": 800_000}})) == {
         ("warning", "validation_round_trip_long", "node.n3")
     }
 

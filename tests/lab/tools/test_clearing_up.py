@@ -149,6 +149,12 @@ def test_renamed_copy_of_a_lab_is_deleted_and_not_the_original(monkeypatch: pyte
         destroy_lab(copy)
 
 
+def test_lab_is_refused_at_once_without_etcd(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("QUORATE_ETCD", "/no/such/etcd")
+    refused = quorate("up")
+    assert (refused.returncode, "/no/such/etcd" in refused.stderr, directory.exists()) == (2, True, False)
+
+
 def test_directory_that_is_not_a_lab_is_not_deleted(directory: Path) -> None:
     directory.mkdir()
     (directory / "letters").write_text("precious")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+import os
 import sys
 from pathlib import Path
 
@@ -54,7 +56,8 @@ def user() -> None:
     default="",
     callback=reject_empty,
     metavar="DIR",
-    help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER.",
+    help="Write the certificate and its key into this new directory. Default: ./CLUSTER-USER, with a number if that "
+    "exists.",
 )
 @read_only_command
 def certificate(session: Session, name: str, role: RoleName, days: int, directory: str) -> None:
@@ -69,7 +72,9 @@ def certificate(session: Session, name: str, role: RoleName, days: int, director
       quorate user certificate ann --role operator
     """
     if not directory:
-        directory = safe_file_name(f"{session.call(api.SHOW_CLUSTER()).name}-{name}")
+        first = safe_file_name(f"{session.call(api.SHOW_CLUSTER()).name}-{name}")
+        names = itertools.chain([first], (f"{first}-{number}" for number in itertools.count(2)))
+        directory = next(one for one in names if not os.path.lexists(one))
     directory_path = Path(directory)
     issued = session.cluster.users.certificate(name, role=role, directory=directory_path, days=days)
     if session.as_json:

@@ -7,8 +7,11 @@ record revokes access immediately, and a forged certificate grants nothing.
 
 from __future__ import annotations
 
+import ipaddress
+import ssl
 from typing import Final, get_args
 
+from quorate.certificates import parse_certificate
 from quorate.control.cluster.scrapers import endpoint_digest, metrics_endpoints
 from quorate.control.cluster.sessions import session_deletions
 from quorate.control.execution.access import Caller
@@ -24,6 +27,7 @@ from quorate.control.execution.change import (
 )
 from quorate.control.execution.names import name_problems, unknown_name_error, unknown_value_error
 from quorate.control.execution.read_context import ReadContext, api_addresses, format_rfc3339, format_utc
+from quorate.control.rules.networks import virtual_ips_on_network
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
@@ -222,11 +226,25 @@ def scrape_targets(view: ClusterView, record: UserCertificate) -> tuple[ScrapeTa
     """Return the metrics endpoints of the nodes that a user's certificate was issued with."""
     found = list[ScrapeTarget]()
     for node, endpoint in metrics_endpoints(view).items():
-        host = next(iter(view.nodes[node].record.addresses.values()), "")
+        host = _scrape_address(view, node, endpoint.certificate)
         address = f"{f'[{host}]' if ':' in host else host}:{endpoint.port}"
         if record.endpoints.get(str(node)) == endpoint_digest(endpoint):
             found.append(ScrapeTarget(address=address, certificate=endpoint.certificate))
     return tuple(found)
+
+
+def _scrape_address(view: ClusterView, node: int, certificate: str) -> str:
+    """Choose the address of a node that Prometheus most likely reaches. A network for heartbeats is often isolated."""
+    networks = {known.record.name: known.record for known in view.networks.values()}
+    certified = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate)).addresses
+
+    def rank(entry: tuple[str, str]) -> tuple[bool, bool, int]:
+        network = networks.get(entry[0])
+        has_services = network is not None and bool(virtual_ips_on_network(view, network))
+        role = {"client": 0, "both": 1}.get(network.role if network is not None else "both", 2)
+        return ipaddress.ip_address(entry[1]) not in certified, not has_services, role
+
+    return min(view.nodes[node].record.addresses.items(), key=rank, default=("", ""))[1]
 
 
 def api_endpoint_urls(view: ClusterView) -> tuple[str, ...]:

@@ -79,6 +79,7 @@ def unusable_type_error(types: TypeCatalogue, name: str, where: str) -> Problem:
     return unknown_value_error("resource type", name, types.names(), where)
 
 
-def name_in_use_error(kind: str, name: str, where: str) -> Problem:
-    """Build the error for a name that another object already uses."""
-    return error("name_in_use", where=where, kind=humanize_identifier(kind), name=quote_name(name))
+def name_in_use_error(kind: str, name: str, where: str, option: str = "") -> Problem:
+    """Build the error for a name that another object already uses. `option` sets a name that was not typed."""
+    steps = f"choose another name with {option}" if option else "choose another name"
+    return error("name_in_use", where=where, kind=humanize_identifier(kind), name=quote_name(name), steps=steps)

@@ -269,7 +269,7 @@ def _name_problems(view: ClusterView, name: str) -> list[Problem]:
     problems = name_problems(name, "name", host=True)
     holder = next((k.record for k in view.nodes.values() if k.record.name.casefold() == name.casefold()), None)
     if holder is not None and holder.node in view.authority.up():
-        problems.append(name_in_use_error("node", name, "name"))
+        problems.append(name_in_use_error("node", name, "name", option="--node-name"))
     elif holder is not None:
         problems.append(error("name_of_lost_node", where="name", node=holder.name))
     return problems

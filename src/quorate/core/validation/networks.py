@@ -147,6 +147,7 @@ def _blocked_port_problems(
 def _path_quality_problems(paths: Iterable[NetworkMeasurement]) -> list[Problem]:
     problems: list[Problem] = []
     limit_us = round(PROFILES["default"].store_heartbeat_s * 1e6)
+    slowest: NetworkMeasurement | None = None
     for path in paths:
         if path.received == 0:
             continue
@@ -175,16 +176,18 @@ def _path_quality_problems(paths: Iterable[NetworkMeasurement]) -> list[Problem]
                     size=path.large_bytes,
                 )
             )
-        if path.round_trip_us > limit_us and sender < receiver:
-            problems.append(
-                warning(
-                    "validation_round_trip_long",
-                    where=where,
-                    sender=sender,
-                    receiver=receiver,
-                    network=network,
-                    time_ms=round(path.round_trip_us / 1000),
-                    limit_ms=limit_us // 1000,
-                )
+        if path.round_trip_us > (slowest.round_trip_us if slowest is not None else limit_us):
+            slowest = path
+    if slowest is not None:  # the remedy is the same for all paths
+        problems.append(
+            warning(
+                "validation_round_trip_long",
+                where=machine_location(slowest.receiver),
+                sender=slowest.sender,
+                receiver=slowest.receiver,
+                network=slowest.network,
+                time_ms=round(slowest.round_trip_us / 1000),
+                limit_ms=limit_us // 1000,
             )
+        )
     return problems

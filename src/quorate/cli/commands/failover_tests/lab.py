@@ -28,7 +28,10 @@ from quorate.lab.plan import (
 )
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.qemu import DEFAULT_CLOCK_SLOWDOWN
+from quorate.model.problems import Refused
 from quorate.model.text.formatting import pluralize
+from quorate.node.config.settings import Settings
+from quorate.node.etcd.release_check import check_etcd
 
 _NETWORK = click.Choice([network.name for network in (*NETWORKS, *STORAGE_NETWORKS)])
 
@@ -118,6 +121,8 @@ def up(
       quorate lab up --nodes 3
     """
     vm = vm or bool(disks_mib or slow)
+    if not (bare or vm) and (problems := check_etcd(Settings()).problems):  # the nodes use the etcd of this machine
+        raise Refused(problems)
     signal.signal(signal.SIGTERM, _interrupt)
     signal.signal(signal.SIGHUP, _interrupt)
     namespaces = can_use_namespaces() and not loopback

@@ -59,7 +59,7 @@ class MetricsEndpointTask:
 def self_signed_certificate(file_paths: FilePaths, node: NodeSpec) -> str:
     """Return the node's self-signed certificate in PEM, and create it if it is missing. May raise OSError.
 
-    Clients compare it byte for byte. So it is renewed only if it lacks the address that `targets.json` would name.
+    Clients compare it byte for byte. So it is renewed only if it lacks the node's first address.
     """
     file = file_paths.self_signed_certificate
     first = {ipaddress.ip_address(address) for address in list(node.addresses.values())[:1]}
