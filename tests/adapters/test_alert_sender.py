@@ -82,16 +82,20 @@ def tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ssl.SSLContext:
     return context
 
 
-async def test_mail_is_sent_after_starttls_and_a_sign_in(tls: ssl.SSLContext) -> None:
+@pytest.mark.parametrize(("user", "password"), [("kim", "secret-word"), ("kim", "pässwort§"), ("", "")])
+async def test_mail_reaches_a_server_that_demands_starttls(tls: ssl.SSLContext, user: str, password: str) -> None:
     inbox = Inbox()
 
+    def check(*given) -> AuthResult:
+        return AuthResult(success=given[-1].password == password.encode(), handled=False)
+
     def mail_server() -> SMTP:
-        return SMTP(inbox, tls_context=tls, auth_required=True, authenticator=lambda *_: AuthResult(success=True))
+        return SMTP(inbox, tls_context=tls, require_starttls=True, auth_required=bool(user), authenticator=check)
 
     async with await asyncio.get_running_loop().create_server(mail_server, "127.0.0.1", 0) as server:
         place = f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=place, user="kim")
-        assert not await RealAlertSender().send(receiver, {"password": "secret-word"}, MESSAGE)
+        receiver = AlertReceiver(name="ops", mode="mail", target="ops@example.org", server=place, user=user)
+        assert not await RealAlertSender().send(receiver, {"password": password}, MESSAGE)
     assert len(inbox.mails) == 1
 
 

@@ -65,7 +65,7 @@ def test_stop_of_a_node_leaves_the_warning_about_votes_to_the_cluster(line: Comm
     line.do(line.world.put((keys.member_key(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
     line.run("node", "stop", "node2", "--dry-run")
     assert "node3 is not up" in line.printed[-1]
-    assert "[stop_stops_all_groups" in line.printed[-1]
+    assert "[no_spare_vote_after_stop" in line.printed[-1]
     assert "no majority" not in line.printed[-1]
 
 

@@ -13,10 +13,12 @@ from pathlib import Path
 import pytest
 from real_nodes.under_watch import until
 
+from quorate.adapters.packages import find_packages
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.readiness import Finding, ReadinessBatch, ReadinessRequest, ResourceReadiness
+from quorate.resource_host.readiness.compared_files import FileSelection, compare
 from quorate.resource_host.readiness.units import Unit, check_requirements
 from quorate.resources import BUILT_IN_TYPES, find_type
 from quorate.runtime.command_lines import python_module_argv
@@ -25,7 +27,11 @@ from quorate.sdk.resource_type import ResourceType
 pytestmark = pytest.mark.slow
 USER = pwd.getpwuid(os.geteuid()).pw_name
 PROGRAM = ReadinessRequest(
-    resource_id="r", type="generic_application", name="r", properties={"command_line": "/bin/sleep 9", "user": USER}
+    resource_id="r",
+    type="generic_application",
+    name="r",
+    properties={"command_line": "/bin/sleep 9", "user": USER},
+    config_test="/bin/true",
 )
 
 
@@ -58,6 +64,22 @@ def test_output_of_a_test_is_kept_apart_and_has_no_secret() -> None:
     assert only(fails) == Finding(code="config_test", what="the config_test /bin/sh fails", output="error: bad key ***")
     assert (passes.findings, only(skips).is_checked) == ((), False)
     assert "/no/such-test is not installed" in only(missing).what
+
+
+def test_program_without_a_test_says_so_and_names_the_properties_that_help() -> None:
+    bare = replace(PROGRAM, config_test="")
+    without, with_paths = map(only, check(bare, replace(bare, config_paths=("/etc/passwd",))))
+    assert not without.is_checked
+    assert [name in without.what for name in ("config_test", "config_paths")] == [True, True]
+    assert [name in with_paths.what for name in ("config_test", "config_paths")] == [True, False]
+
+
+@pytest.mark.needs("mariadb")
+async def test_whole_configuration_directory_of_mariadb_is_compared() -> None:
+    unit_file = "/lib/systemd/system/mariadb.service"
+    found = compare(FileSelection((), unit_file, (), (), user="mysql"), await find_packages([unit_file]), b"key")
+    assert "/etc/mysql/mariadb.cnf" in found, "it is no file of the unit's package"
+    assert "/etc/security/limits.conf" not in found, "other packages use this directory, too"
 
 
 def test_health_check_needs_its_program_and_its_user() -> None:

@@ -6,6 +6,7 @@ Receivers are not trusted, so each delivery has an overall timeout and a maximum
 from __future__ import annotations
 
 import asyncio
+import base64
 import contextlib
 import io
 import json
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     import smtplib
     from email.message import EmailMessage
 
+SMTP_SIGNED_IN, SMTP_NEEDS_TLS_OR_LOGIN = 235, 530
 DELIVERY_TIMEOUT_S: Final = 25.0
 MAX_ERROR_CHARS: Final = 300
 MAX_RESPONSE_BYTES: Final = 65_536
@@ -129,7 +131,9 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
             if receiver.user and not has_tls:
                 server.starttls(context=tls)
             if receiver.user:
-                server.login(receiver.user, secrets.get("password", ""))
+                _sign_in(server, receiver.user, secrets.get("password", ""))
+            elif server.has_extn("starttls") and _demands_tls(server, receiver):
+                server.starttls(context=tls)
             refused = (
                 list(server.send_message(_build_mail(receiver, message)))
                 if message
@@ -140,6 +144,26 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     except OSError as problem:
         return _sanitize(f"mail server: {connection_failure(host, port, problem)}", secrets)
     return f"mail server {host} refuses {', '.join(refused)}" if refused else ""
+
+
+def _demands_tls(server: smtplib.SMTP, receiver: AlertReceiver) -> bool:
+    """Return True if a server takes no mail without STARTTLS. Many only offer it, with an untrusted certificate."""
+    code, _ = server.mail(_sender(receiver))
+    server.rset()
+    return code == SMTP_NEEDS_TLS_OR_LOGIN
+
+
+def _sign_in(server: smtplib.SMTP, user: str, password: str) -> None:
+    """Sign in to a mail server. smtplib can send only ASCII, although AUTH PLAIN has UTF-8 (RFC 4616)."""
+    if (user + password).isascii():
+        server.login(user, password)
+        return
+    from smtplib import SMTPAuthenticationError
+
+    server.ehlo_or_helo_if_needed()
+    code, reply = server.docmd("AUTH", "PLAIN " + base64.b64encode(f"\0{user}\0{password}".encode()).decode())
+    if code != SMTP_SIGNED_IN:
+        raise SMTPAuthenticationError(code, reply)
 
 
 class _LimitedReader(io.RawIOBase):

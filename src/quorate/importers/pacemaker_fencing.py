@@ -107,7 +107,7 @@ def _convert_device(
 
 def is_fencing_enabled(options: NvPairs) -> bool:
     """Return True unless the cluster options disable fencing."""
-    option = options.get("fencing-enabled") or options.get("stonith-enabled")
+    option = options.get("fencing-enabled")
     return option is None or option.as_bool is not False
 
 
@@ -144,12 +144,12 @@ def _with_parameters(
 ) -> CibFenceDevice:
     settings: Settings = {"agent": primitive.agent, "action": "reboot"}
     # A later source takes precedence. But if any of them says `off`, Pacemaker does not reboot the machine.
-    for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
+    for pair in filter(None, (options.get("fencing-action"), given.get("action"), given.get("pcmk_reboot_action"))):
         if pair.value in FENCE_ACTIONS:
             settings |= {"action": "off"} if FENCE_ACTIONS[pair.value] == "off" else {}
             report.mark_imported(pair.part, f"action of fence device {primitive.id}")
     times = (
-        (options.get("stonith-timeout"), "timeout_s", 1000),
+        (options.get("fencing-timeout"), "timeout_s", 1000),
         (given.get("pcmk_off_timeout" if settings["action"] == "off" else "pcmk_reboot_timeout"), "timeout_s", 1000),
         (given.get("delay"), "delay_ms", 1),
     )

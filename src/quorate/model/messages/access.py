@@ -125,7 +125,7 @@ PROBLEMS: Final[Messages] = {
     "name_in_use": Message(
         "there is already a {kind} {name}",
         cause="Two objects of the same kind cannot have the same name, except resources in different groups.",
-        remedy="choose another name; names that differ only in upper and lower case count as the same name",
+        remedy="{steps:choose another name}; names that differ only in upper and lower case count as the same name",
         status=409,
     ),
     "name_of_a_group": Message(

@@ -480,6 +480,11 @@ REASONS: Final[Messages] = {
         cause="The record may say that the group runs somewhere. So the group gets no new owner until the record is "
         "repaired, and a node whose member record is unreadable gets no groups. `quorate status` names the damage.",
     ),
+    "resource_failed_after_move": Message(
+        "resource {subject:RESOURCE} failed on the target of the move{because:[: DETAIL]}",
+        cause="The resource failed during its start, or right after it. It is critical for the group.",
+        remedy="correct the cause on the target, and move the group again",
+    ),
     "resource_failed_for_good": Message(
         "resource {subject:RESOURCE} failed, and has no restarts left{because:[: DETAIL]}",
         cause="The resource has reached its `restart_threshold`, and it is critical for the group.",
@@ -490,7 +495,7 @@ REASONS: Final[Messages] = {
     ),
     "returns_on_error": Message(
         "the group goes back to {node} if a move fails",
-        cause="The group failed on the target of its move. It has replicas, or the request asked for this return.",
+        cause="The group failed on the target of its move. It worked on its previous node.",
     ),
     "room_again": Message(
         "{node} can take the group now", cause="The group was on hold because no node could take it."
@@ -638,8 +643,7 @@ ASSIGNMENT_CAUSES: Final[Messages] = {
     "resource_failed": Message("a resource failed", cause="The resource had no restarts left on the previous owner."),
     "returned": Message(
         "the group did not come online after its move",
-        cause="The request for the move was to return the group to its previous owner if the group does not come "
-        "online.",
+        cause="A group returns to its previous owner if it fails to start on the target of a move.",
     ),
 }
 """The messages that say why the cluster wrote an assignment (`Assignment.cause`)."""

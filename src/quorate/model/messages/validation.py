@@ -204,7 +204,8 @@ PROBLEMS: Final[Messages] = {
         "a round trip between {sender} and {receiver} takes {time_ms} ms over network {network}; more than {limit_ms} "
         "ms is too long for the profile `default`",
         cause="The profile of a cluster says how often the etcd members exchange messages.",
-        remedy="create the cluster with --profile wide, or connect the machines by a faster network",
+        remedy="use a faster network, or the profile wide: add --profile wide for a new cluster, or run: quorate "
+        "cluster set profile=wide",
     ),
     "validation_storage_not_checked": Message(
         "{machine} has not checked {path}",

@@ -9,10 +9,11 @@ OCF_TYPE_PREFIX: Final = "ocf:"
 STOP_TIMEOUT_PROPERTY: Final = "stop_timeout_ms"
 
 _NEEDS_CLONE: Final = "only works with an instance on each node, and Quorate would run one instance"
-_REPLICATES: Final = "only works with instances on several nodes; with one instance, nothing would be replicated"
+_REPLICATES: Final = "only works with instances on several nodes, and Quorate cannot run its replication"
 _ATTRIBUTES: Final = "only sets attributes of nodes for the rules of Pacemaker; use a health check"
 _REFUSED: Final = {
-    **dict.fromkeys(("galera", "mariadb", "conntrackd", "rabbitmq-cluster", "rabbitmq-server-ha"), _REPLICATES),
+    **dict.fromkeys(("galera", "mariadb"), f"{_REPLICATES}; run the unit mariadb on a shared or replicated disk"),
+    **dict.fromkeys(("conntrackd", "rabbitmq-cluster", "rabbitmq-server-ha"), _REPLICATES),
     **dict.fromkeys(("ovndb-servers", "SAPHana", "SAPHanaController"), _REPLICATES),
     "drbd": f"{_REPLICATES}; use the type replicated_disk",
     "pgsqlms": f"{_REPLICATES}; use the type postgresql",

@@ -6,6 +6,7 @@ When heartbeats show that a network has failed, `core.network.routes` chooses an
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 
 from quorate.adapters.kernel.routes import RouteManager
 from quorate.core.network.routes import RouteSelector
@@ -21,10 +22,8 @@ class EtcdPeerRoutes:
         self.choice = RouteSelector()
         self._problem_log = DeduplicatingLogger()
         if self._routes is not None:
-            try:
+            with self._logged(f"fabric address {own_address}"):
                 self._routes.add_address(own_address)
-            except OSError as problem:
-                self._problem_log.report(f"fabric address {own_address}", problem)
 
     def restore(self, fabrics: dict[int, str], addresses: dict[int, dict[str, str]]) -> None:
         """Re-add the IP of this node's etcd member and the routes to the other members.
@@ -34,15 +33,22 @@ class EtcdPeerRoutes:
         """
         if self._routes is None:
             return
-        try:
+        with self._logged(f"fabric address {self._own}"):
             self._routes.add_address(self._own)
-            for node, network in self.choice.chosen.items():
-                if fabrics.get(node) and network in addresses.get(node, {}):
+        for node, network in self.choice.chosen.items():
+            if fabrics.get(node) and network in addresses.get(node, {}):
+                # The route to a node that is off can be on a network that is gone. That must not cost the others.
+                with self._logged(f"route to node {node} over {network}"):
                     self._routes.set_route(fabrics[node], addresses[node][network], self._own)
+
+    @contextlib.contextmanager
+    def _logged(self, label: str) -> Iterator[None]:
+        try:
+            yield
         except OSError as problem:
-            self._problem_log.report("routes to fabric addresses", problem)
+            self._problem_log.report(label, problem)
         else:
-            self._problem_log.clear("routes to fabric addresses")
+            self._problem_log.clear(label)
 
     def close(self) -> None:
         """Remove the IP of this node's etcd member after a clean shutdown. The routes stay, but have no effect."""
@@ -68,13 +74,8 @@ class EtcdPeerRoutes:
         if self._routes is None or not fabric:
             return None
         for network in self.choice.candidates(node, tuple(addresses), working, large_packet_networks, now):
-            label = f"route to node {node} over {network}"
-            try:
+            with self._logged(f"route to node {node} over {network}"):
                 self._routes.set_route(fabric, addresses[network], self._own)
-            except OSError as problem:
-                self._problem_log.report(label, problem)
-                continue
-            self._problem_log.clear(label)
-            self.choice.record_route(node, network)
-            return network
+                self.choice.record_route(node, network)
+                return network
         return None

@@ -50,6 +50,8 @@ EXIT_NOT_CHECKED: Final = 77
 """The exit status with which a configuration test says that it cannot judge, as in Automake's tests."""
 MAX_EXAMINED_FILES: Final = 200
 """How many files near the top of a file system are examined to find the users that own its data."""
+_TYPES_OF_ANY_PROGRAM: Final = frozenset({"generic_application", "generic_script", "container"})
+"""Like a unit, these types know nothing about the configuration of what they run."""
 _SYSTEM_DIRECTORIES: Final = ("/bin", "/etc", "/sbin", "/usr")
 _PATH_OR_ADDRESS: Final = re.compile(r"/[^\s\"'`:,;()<>\[\]]+|\d+(?:\.\d+){3}|(?<=\[)[0-9a-f:]+(?=\])")
 _MISSING_ADDRESS: Final = re.compile(r"cannot assign|EADDRNOTAVAIL|not available|\bbind\b.* failed", re.IGNORECASE)
@@ -149,9 +151,9 @@ def _selection(
         *(path for one in request.config_paths for path in _expanded(one) or [one]),
         *(unit.files if unit is not None else ()),
     )
-    unit_file = unit.settings["FragmentPath"] if unit is not None else ""
+    unit_file, user = (unit.settings["FragmentPath"], unit.settings["User"]) if unit is not None else ("", "")
     excluded = (*request.config_paths_excluded, *moving_paths)
-    return FileSelection(programs, unit_file, paths, excluded) if programs or paths else None
+    return FileSelection(programs, unit_file, paths, excluded, user) if programs or paths else None
 
 
 def _expanded(pattern: str) -> list[str]:
@@ -234,7 +236,7 @@ async def _config_test(
 ) -> tuple[NodeCheck, ...]:
     argv = tuple(shlex.split(request.config_test)) or (unit.config_test() if unit is not None else ())
     if not argv:
-        return ()
+        return (_no_config_test(request),) if unit is not None or request.type in _TYPES_OF_ANY_PROGRAM else ()
     shown = f"the config_test {argv[0]}" if request.config_test else f"{Path(argv[0]).name} {argv[1]}"
     check = NodeCheck(code="config_test", words=f"{shown} passes", passed=True)
     if unit is not None and unit.is_isolated:
@@ -257,6 +259,12 @@ async def _config_test(
     output = error_lines(result.output) or f"it {result.words}, and printed nothing"
     output += "".join(f" ({path} does not exist)" for path in _missing_paths(argv[1:]) if path not in output)
     return (replace(check, passed=result.exit_code == 0, reason=reason, output=output),)
+
+
+def _no_config_test(request: ReadinessRequest) -> NodeCheck:
+    why = "there is no test for this program; set the property config_test to a command that tests it"
+    why += "" if request.config_paths else ", or config_paths to the files that must be equal on all nodes"
+    return NodeCheck(code="no_config_test", words="the program accepts its configuration", passed=True, not_checked=why)
 
 
 def _missing_paths(arguments: Sequence[str]) -> list[str]:

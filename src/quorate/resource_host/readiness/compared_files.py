@@ -51,6 +51,8 @@ class FileSelection(LocalValue):
     """Files, and directories with all their files."""
     excluded: tuple[str, ...]
     """Paths and shell patterns."""
+    user: str = ""
+    """The user of the unit."""
 
 
 def compare(selection: FileSelection, packages: Mapping[str, Package], key: bytes) -> dict[str, ComparedItem]:
@@ -61,7 +63,7 @@ def compare(selection: FileSelection, packages: Mapping[str, Package], key: byte
         if (package := packages.get(path)) is not None and not _is_excluded(path, selection.excluded):
             item = ComparedItem(digest=_digest(key, "", package.version.encode()), changed_s=round(package.installed_s))
             found[PACKAGE_ITEM_PREFIX + package.name] = item
-            roots += _config_roots(package) if path == selection.unit_file else ()
+            roots += _config_roots(package, selection.user) if path == selection.unit_file else ()
     files = set(islice((path for root in set(roots) for path in _files(root, selection.excluded)), 4 * MAX_FILES))
     if len(files) > MAX_FILES:
         raise TooManyFiles
@@ -86,11 +88,16 @@ def is_below(path: str, directories: Iterable[str]) -> bool:
     return any(form.startswith(f"{one.rstrip('/')}/") for one in directories if one.startswith("/") for form in forms)
 
 
-def _config_roots(package: Package) -> Iterator[str]:
-    """Yield a package's configuration files, and its own directory in /etc, because people add files there."""
+def _config_roots(package: Package, user: str) -> Iterator[str]:
+    """Yield a package's configuration files, and its own directory in /etc, because people add files there.
+
+    That directory is named after the package or after its user: mariadb-server has /etc/mysql.
+    """
     for path in package.config_files:
         parts = Path(path).parts
-        is_own_directory = len(parts) > 3 and parts[1] == "etc" and package.name.startswith(parts[2])
+        is_own_directory = (
+            len(parts) > 3 and parts[1] == "etc" and (package.name.startswith(parts[2]) or parts[2] == user)
+        )
         yield f"/etc/{parts[2]}" if is_own_directory else path
 
 

@@ -37,6 +37,7 @@ from quorate.model.text.formatting import pluralize
 from quorate.schema import api
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.cluster import CustomCertificate, DestroyRequest
+from quorate.schema.objects import NodeView
 
 LAZY_SUBCOMMANDS = {
     "fault-domain": "cluster.fault_domain:fault_domain",
@@ -255,10 +256,16 @@ def upgrade(
     def say(text: str) -> None:
         echo(text, err=True)
 
+    rebooting = list[str]()
+
+    def reboot_node(node: NodeView) -> None:
+        run_reboot(reboot or "", node)
+        rebooting[:] = [node.name] if node.boot_id and node.boot_id == own_boot_id() else []
+
     try:
         upgraded = session.cluster.upgrade(
             partial(run_install, command, say),
-            reboot=partial(run_reboot, reboot) if reboot else None,
+            reboot=reboot_node if reboot else None,
             needs_reboot=partial(ask_for_reboot, reboot_if, say) if reboot_if else None,
             in_place=in_place,
             no_restart=no_restart,
@@ -276,6 +283,9 @@ def upgrade(
         session.fail(stopped.problems, ExitStatus.FAILED)
     if session.as_json:
         return session.print_json({"upgraded": upgraded})
+    if rebooting:
+        rest = f"{rebooting[0]} is still rebooting; see the end with: quorate cluster operations"
+        return echo(f"{pluralize(len(upgraded) - 1, 'node')}: done; {rest}")
     return echo(f"{pluralize(len(upgraded), 'node')}: done")
 
 

@@ -219,10 +219,10 @@ def restart(session: Session, name: str, reload: bool, ignore_locked: bool) -> N
     help="Move the group to this node. By default, the cluster chooses the best other node.",
 )
 @click.option(
-    "--return-on-error",
-    is_flag=True,
-    help="Move the group back to its previous node if it does not come online on the new node. A group with a "
-    "replicated database always goes back.",
+    "--return-on-error/--no-return-on-error",
+    default=True,
+    help="By default, the group moves back at once if it fails to start on the new node. With --no-return-on-error, "
+    "it is restarted there, as after any failure. A group with a replicated database always goes back.",
 )
 @click.option(
     "--queue",
