@@ -29,6 +29,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.cluster.fencing import FOUND_OFF, FenceDevice, FenceHistory
 from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.versions import SoftwareInfo
 from quorate.model.records import Delete, Put, WatchEvent
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.workload import Assignment, GroupSpec
@@ -455,3 +456,25 @@ async def test_default_timeout_grows_to_what_the_agent_allows_itself(needs_s, se
     await made.begin()
     with virtual_time():
         assert await made.fence() is is_fenced
+
+
+@pytest.mark.parametrize(
+    ("is_virtual", "is_on", "waits"), [(True, False, True), (True, True, False), (False, False, False)]
+)
+async def test_guest_that_is_found_off_counts_as_fenced_only_after_its_lease(is_virtual, is_on, waits):
+    async with world(device("pdu")) as made:
+        made.agents.plugs["7"] = is_on
+        record = replace(made.view.authority.members[3].record, lease_ms=30_000, ending_ms=200)
+        software = SoftwareInfo(is_virtual=is_virtual)
+        await made.put((keys.member_key(3), record), (keys.node_status_key(3, "software"), software))
+
+        async def stepped():
+            await asyncio.sleep(1.0)
+            await made.look()
+
+        with virtual_time():
+            began = asyncio.get_running_loop().time()
+            assert await made.keeper(stepped).fence(FenceTarget(3, "3.a", SUSPICION.id))
+            assert (asyncio.get_running_loop().time() - began > 30.2) == waits
+        await made.look()
+        assert power_off_attestation_of(made.view.authority.members[3].record) is not None

@@ -49,9 +49,10 @@ def _call_problems(view: ClusterView) -> Iterator[Problem]:
         member, name = view.authority.members[node].record, node_name(view, node)
         if member.state == "up":  # if it keeps running, `node_awaits_fencing` has the cause
             continue
-        if member.attestation is not None and member.attestation.reason == FOUND_OFF and is_virtual(view, node):
-            yield warning("node_found_off", where=f"node.{name}", node=name)
         calls = {one.device: one for one in fence_history(view, node).attempts if one.incarnation == member.incarnation}
+        reason = member.attestation.reason if member.attestation is not None else ""  # none if the lease was enough
+        if (reason == FOUND_OFF or any(one.was_off for one in calls.values())) and is_virtual(view, node):
+            yield warning("node_found_off", where=f"node.{name}", node=name)
         for call in (
             one for one in calls.values() if not one.succeeded and one.device.casefold() in view.fence_devices
         ):

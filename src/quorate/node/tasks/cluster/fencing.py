@@ -10,11 +10,13 @@ fenced. If etcd cannot be read, no node is fenced.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 from functools import partial
 from typing import Literal
 
 from quorate.control.execution.fence_agents import FenceCaller
+from quorate.core.authority.step_context import lease_times_of
 from quorate.core.fencing.schedule import FenceSchedule
 from quorate.core.fencing.targets import (
     FenceLevel,
@@ -26,6 +28,7 @@ from quorate.core.fencing.targets import (
     reboots,
     still_needs_fencing,
 )
+from quorate.core.membership.versions import is_virtual
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode
@@ -95,6 +98,8 @@ class FencingTask:
         for level in fence_levels(self._view, target.node):
             if attempts := await self._try_level(target, level):
                 by, was_off = level_name(level), all(one.was_off for one in attempts)
+                if was_off and is_virtual(self._view, target.node):
+                    await self._outwait_lease(target)
                 async with asyncio.TaskGroup() as tasks:  # neither the proof nor the boot waits for the other
                     if reboots(level) and not was_off:
                         tasks.create_task(self._call(target, level[0], "on"))
@@ -111,6 +116,16 @@ class FencingTask:
         )
         log.info("fencing", detail=f"no fence device confirmed that {with_node_prefix(name)} is off; {rest}")
         return False
+
+    async def _outwait_lease(self, target: FenceTarget) -> None:
+        """Wait until the node's lease is over. A guest that looks off may be saved, and resume with the rest of it."""
+        if (known := self._view.authority.up().get(target.node)) is None:
+            return
+        wait_s = lease_times_of(known.record, self._context.timings.lease_times).declaration_wait_s
+        with contextlib.suppress(TimeoutError):  # no wait declares a node down that keeps running
+            async with asyncio.timeout(wait_s):
+                while target.node in self._view.authority.up() and still_needs_fencing(self._view, target):
+                    await self._context.stepped()
 
     async def _try_level(self, target: FenceTarget, level: FenceLevel) -> list[FenceAttempt]:
         """Return the successful call of each device; empty if the level has failed."""
