@@ -221,3 +221,19 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
             "light witness" if light else "quorum storage",
         )
         assert losses[-1].further_losses == 0
+
+
+async def test_change_with_a_revision_is_refused_after_any_other_configuration_change(
+    world: NodeInMemory, tmp_path: Path
+) -> None:
+    server, body = ApiServer(), {"properties": {"priority": 3000}}
+    assert not await server.start(world, tmp_path / "service.sock", (), None)
+    transport = httpx2.AsyncHTTPTransport(uds=str(tmp_path / "service.sock"))
+    async with httpx2.AsyncClient(transport=transport, base_url="http://local") as http:
+        read_at = world.view.position.revision
+        await make_group(world, "another")
+        late = await http.patch("/v1/groups/web", json=body, params={"if_revision": read_at})
+        assert (late.status_code, late.json()["problems"][0]["code"]) == (409, "configuration_changed")
+        now = await http.patch("/v1/groups/web", json=body, params={"if_revision": world.view.position.revision})
+        assert now.is_success
+    await server.stop()

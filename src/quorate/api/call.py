@@ -129,7 +129,8 @@ class ApiCall[InputT: Value](LocalValue):
 
     def change_context(self) -> ChangeContext:
         """Return the metadata for committing this request's change: author, reason and idempotency key."""
-        return self.step_context(self.query.get("change_id", ""))
+        made = self.step_context(self.query.get("change_id", ""))
+        return replace(made, if_revision=parse_uint(self.query.get("if_revision", "")))
 
     def step_context(self, change_id: str = "") -> ChangeContext:
         """Return the metadata (author and reason) for an extra transaction that this request commits."""

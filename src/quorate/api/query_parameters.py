@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from quorate.api.inputs import parse_flag_parameter, parse_limit_parameter, parse_seconds_parameter
+from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_value_error
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
@@ -42,6 +43,10 @@ QUERY_PARAMETERS: Final = {
     "preview": QueryParameter("Show the effects of the change, and change nothing.", _FLAG),
     "if_preview": QueryParameter(
         "The `digest` of a preview. The change is made only if its effects are still the same."
+    ),
+    "if_revision": QueryParameter(
+        "The `as_of.revision` of an earlier response. The change is made only if no configuration has changed since.",
+        {"type": "string", "pattern": "^[0-9]{1,18}$"},
     ),
     "change_id": QueryParameter(
         "An id that the client has chosen: a ULID with the current time. If the client sends the request again with "
@@ -129,6 +134,8 @@ def _check_value(name: str, value: str) -> None:
             raise Refused([error("reason_too_long", where=name, length=len(value), maximum=MAX_REASON_CHARACTERS)])
         case _ if name == "change_id" and change_id_time_s(value) is None:
             raise Refused([error("change_id_form", where=name, id=quote_name(value))])
+        case _ if name == "if_revision" and parse_uint(value) is None:
+            raise Refused([error("field_form", where=name, text=quote_name(value), example="4711")])
         case _ if name == "kind" and value not in PROPERTY_SCHEMAS:
             raise Refused([unknown_value_error("class", value, PROPERTY_SCHEMAS, name)])
         case _:

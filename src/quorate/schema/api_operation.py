@@ -23,7 +23,7 @@ The checks run one after the other, and a node that hangs delays each by `PREFLI
 SUDO_USER_HEADER: Final = "x-quorate-sudo-user"
 """The URL-quoted name of the person behind `sudo`. It counts only for root on the node's Unix socket."""
 
-WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "change_id", "follow")
+WRITE_QUERY_PARAMETERS: Final = ("reason", "wait_s", "preview", "if_preview", "if_revision", "change_id", "follow")
 """The query parameters of every operation that changes something.
 
 A client that retries a request sends the same `change_id`. With `follow`, the request changes nothing and only waits
@@ -51,6 +51,7 @@ class Query(TypedDict, total=False):
     group: str
     idle_s: float | None
     if_preview: str
+    if_revision: str
     ignore_agent: bool
     ignore_locked: bool
     kind: str

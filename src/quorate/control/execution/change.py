@@ -31,6 +31,8 @@ class ChangeContext(LocalValue):
     """A new ULID for the audit record of the change."""
     preview: bool = False
     """True if the caller only wants to see the effects of the change. A preview changes nothing."""
+    if_revision: int | None = None
+    """The change is refused if any configuration has changed after this revision."""
     types: TypeCatalogue = EMPTY_TYPE_CATALOG
     """The resource types of the node that makes the change."""
     secret_keys: SecretKeys | None = None

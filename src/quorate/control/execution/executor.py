@@ -209,6 +209,9 @@ async def _execute[A: Value](
     async def decide() -> Transaction[A]:
         if problems := silent_site_problems(context.view):
             raise TemporarilyRefused(Refused(problems))
+        last, read_at = context.view.last_specified, change_context.if_revision
+        if last is not None and read_at is not None and last.revision > read_at:  # the transaction guards `last`
+            raise Refused([error("configuration_changed", where="if_revision", revision=read_at)])
         change = command(context.view, snapshot, change_context)
         if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
