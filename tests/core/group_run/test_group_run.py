@@ -11,6 +11,7 @@ from quorate.core.incidents.downtime_causes import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import (
+    MIN_SERVING_RUN_S,
     Assignment,
     GroupIntent,
     GroupStatus,
@@ -389,3 +390,20 @@ def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_nod
     assert state_of_group(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
     assert is_in_desired_state(members, ONLINE, host.status) != has_worked_here
     assert has_worked_here or not is_out_of_service(cluster.view, "g")
+
+
+def test_program_that_always_exits_at_once_is_not_shown_as_online_until_a_run_has_lasted() -> None:
+    host, shown = Host(spec("a", restart_threshold=9)), []
+    for _ in range(3):
+        host.settle()
+        shown.append(host.status.resources["a"].serving_state)
+        host.now += 0.05
+        host.crash("a")
+        host.settle()
+        if host.states()["a"] != "online":
+            host.now = host.due
+    host.settle()
+    assert (shown, host.due) == (["online", "online", "starting"], host.now + MIN_SERVING_RUN_S)
+    host.now = host.due
+    host.settle()
+    assert (host.status.resources["a"].serving_state, host.due) == ("online", None)

@@ -764,3 +764,21 @@ def test_group_keeps_its_previous_owner_if_its_next_owner_belongs_to_the_same_in
     seen.said("g", 80.2)
     seen.see(100.0, [])
     assert [(one.previous_owner, one.owner, one.outcome) for one in seen.one().groups] == [(2, 3, "online")]
+
+
+def test_group_in_a_crash_loop_has_recovered_only_when_a_run_has_lasted() -> None:
+    seen = Watched()
+    seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
+    seen.decided("g", 1.1)
+    seen.said("g", 1.2, states="offline", stopped=True)
+    status = seen.cluster.view.facts[2, "g"].record
+    looping = {own: replace(one, is_crash_looping=True) for own, one in status.resources.items()}
+    seen.cluster.put(keys.group_status_key(2, "g"), replace(status, resources=looping))
+    seen.decided("g", 1.3)
+    seen.said("g", 1.4)
+    seen.said("g", 1.5, states="failed")
+    seen.said("g", 3.0)
+    seen.see(4.0, [])
+    assert seen.book.in_progress
+    seen.see(5.0, [])
+    assert (seen.one().has_recovered, seen.one().duration_ms) == (True, 2000)

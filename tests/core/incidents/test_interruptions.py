@@ -381,3 +381,11 @@ def test_cloned_group_was_without_a_majority_until_its_first_instance_started() 
     cluster.status("c@3", states="starting", changed_at_s=6.0)
     recorder.backdate(cluster.view, "c", EARLIER)
     assert recorder.ended == [EndedInterruption("c", EARLIER, 7.0)]
+
+
+def test_run_that_fails_at_once_is_no_uptime() -> None:
+    cluster, recorder = watched()
+    for at_s, state in ((20.0, "failed"), (50.0, "online"), (50.5, "failed")):
+        cluster.status("g", states=state)
+        recorder.update(cluster.view, [keys.group_status_key(1, "g")], at_s)
+    assert recorder.open["g"].since_s == 50.0

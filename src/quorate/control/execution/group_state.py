@@ -115,7 +115,7 @@ def display_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 
 def state_of_resource(view: ClusterView, resource: ResourceSpec) -> DisplayResourceState:
     """Return the state of a resource for display."""
-    state = display_state(display_status(view, resource).working_state)
+    state = display_state(display_status(view, resource).serving_state)
     return (
         "suspended"
         if resource.group in view.observed.suspended_groups and state not in {"offline", "failed"}
@@ -138,7 +138,7 @@ def state_of_group(view: ClusterView, group: str) -> GroupState:
     intent, assignment = view.intent(group), get_group_assignment(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [
-        (status.working_state, False) if resource.critical else (status.state, should_be_online(resource, intent))
+        (status.serving_state, False) if resource.critical else (status.state, should_be_online(resource, intent))
         for resource in members
         if not (status := display_status(view, resource)).is_spare
     ]

@@ -11,11 +11,14 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.read_context import cache_freshness
 from quorate.control.local_time import load_time_zone, month_and_end_time, month_span_s
-from quorate.core.incidents.availability import with_interruption
+from quorate.core.incidents.availability import RECORD_ONGOING_OUTAGE_AFTER_S, with_interruption
+from quorate.core.incidents.downtime_causes import interruption_cause, is_crash_looping, last_failure_times
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, GroupAvailability
+from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, GroupAvailability, Interruption
 from quorate.model.problems import Refused, error, quote_name
+from quorate.model.resources.workload import MIN_SERVING_RUN_S
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 
 STORE_READ_TIMEOUT_S: Final = 15.0
@@ -40,13 +43,24 @@ async def list_availability(context: Context, month: str | None) -> Availability
         if known is None:
             continue
         record = decode(item.value, GroupAvailability, item.key)
-        if record.open is not None:  # count the ongoing interruption up to now
-            record = with_interruption(record, record.open, now_s, month_of)
+        if (ongoing := record.open or _recent_interruption(view, known.record.id, record, now_s)) is not None:
+            record = with_interruption(record, ongoing, now_s, month_of)
         span_s = max(0.0, min(end_s, now_s) - max(begin_s, record.first_s))
         if span_s:
             found.append(_view(known.record.name, record, name, span_s))
     found.sort(key=lambda one: (2.0 if one.available is None else one.available, one.group.casefold()))
     return AvailabilityList(as_of=cache_freshness(context), month=name, groups=tuple(found))
+
+
+def _recent_interruption(view: ClusterView, group: str, record: GroupAvailability, now_s: float) -> Interruption | None:
+    """Return the outage of a failed group that is too young to be stored. Otherwise it would count as uptime."""
+    if interruption_cause(view, group, now_s) != "resource_failure":
+        return None
+    failed_s, counted_s = last_failure_times(view, group)[0] or now_s, max(record.until_s, record.first_s)
+    has_served = failed_s - counted_s > (
+        RECORD_ONGOING_OUTAGE_AFTER_S if is_crash_looping(view, group) else MIN_SERVING_RUN_S
+    )
+    return Interruption(since_s=failed_s if has_served else counted_s, cause="resource_failure")
 
 
 def _view(group: str, record: GroupAvailability, month: str, span_s: float) -> GroupAvailabilityView:

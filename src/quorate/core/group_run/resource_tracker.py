@@ -16,6 +16,7 @@ from quorate.model.resources.probation import (
 from quorate.model.resources.workload import (
     EMPTY_RESOURCE_FLAGS,
     FAILED_STATES,
+    MIN_SERVING_RUN_S,
     STOPPED_STATES,
     TRANSITIONAL_STATES,
     Reason,
@@ -86,6 +87,10 @@ class ResourceTracker(MutableState):
     """When the owner told the host to start the resource; None if the host is not starting it."""
     stopping_since: float | None = None
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
+    serves_from: float | None = None
+    """When the current run has lasted long enough to count as working; None if the resource is not online."""
+    brief_runs: int = 0
+    """How many runs in a row have failed before that."""
 
     def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = EMPTY_RESOURCE_FLAGS) -> None:
         """Record the resource's new state. Call this when its managing process reports a state or exits."""
@@ -192,6 +197,22 @@ class ResourceTracker(MutableState):
             self.stop_ms = _elapsed_ms(self.stopping_since, now) or self.stop_ms
         self.starting_since = self.stopping_since = None
 
+    def record_run_length(self, now: float) -> None:
+        """Count the runs that fail right after their start."""
+        if self.serves_from is not None and now >= self.serves_from:
+            self.brief_runs = 0
+        elif self.serves_from is not None and self.state in FAILED_STATES:
+            self.brief_runs += 1
+        if self.state != "online":
+            self.serves_from = None
+        elif self.serves_from is None:
+            self.serves_from = now + MIN_SERVING_RUN_S
+
+    @property
+    def is_crash_looping(self) -> bool:
+        """True if the resource has failed right after its start, and so has its restart."""
+        return self.brief_runs > 1
+
     def clear_counts(self) -> None:
         """Clear the fail and restart counts, after a change of owner or a start request."""
         self.reset_to_offline()
@@ -257,6 +278,7 @@ class ResourceTracker(MutableState):
             check_is_proven=self.check_is_proven,
             start_ms=self.start_ms,
             stop_ms=self.stop_ms,
+            is_crash_looping=self.is_crash_looping,
         )
         return _as_spare(status) if self.is_spare else status
 

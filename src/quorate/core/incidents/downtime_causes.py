@@ -63,6 +63,11 @@ def is_out_of_service(view: ClusterView, group: str) -> bool:
     return _cause_on_owner(view, group, 0.0) not in {None, "on_request"}
 
 
+def is_crash_looping(view: ClusterView, group: str) -> bool:
+    """Return True if a resource of the group fails right after its start on some node. It may do so on any."""
+    return any(one.is_crash_looping for _, status in view.group_statuses(group) for one in status.resources.values())
+
+
 def working_instances(view: ClusterView, group: str) -> list[str]:
     """Return the ids of a cloned group's instances that work."""
     return [own for own in view.instances.get(group, {}).values() if _cause_on_owner(view, own, 0.0) is None]
@@ -106,7 +111,7 @@ def last_failure_times(view: ClusterView, group: str) -> tuple[float, float]:
 
 def _works(status: GroupStatus, spec: ResourceSpec) -> bool:
     known = status.resources.get(spec.id)
-    return known is not None and known.working_state == "online" and not known.flags.waits_for_network
+    return known is not None and known.serving_state == "online" and not known.flags.waits_for_network
 
 
 def _has_failed(status: GroupStatus, spec: ResourceSpec, *, may_restart: bool) -> bool:

@@ -34,9 +34,7 @@ from quorate.model.cluster.lease_expiry import LeaseGapReport
 from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.monitoring.availability import EXCLUDED_DOWNTIME_CAUSES, Interruption, InterruptionCause
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.workload import (
-    Assignment,
-)
+from quorate.model.resources.workload import MIN_SERVING_RUN_S, Assignment
 
 OWNER_REPORTED_CAUSES: Final = frozenset({"other", "planned_move", "resource_failure"})
 """The causes that a node can seem to have if it reports its killed groups before it is declared down."""
@@ -302,6 +300,9 @@ class InterruptionRecorder:
             since_s = self._failure_time(view, owner, wall_s)
         elif cause == "planned_move" and stop_ordered_s is not None:
             since_s = max(stop_ordered_s, min(first_stop_s(view, group), wall_s))  # the owner's clock may differ
+        elif cause == "resource_failure" and known is None:  # a run that fails at once is no uptime
+            brief = (one.until_s for one in self.ended if one.group == group)
+            since_s = max((at_s for at_s in brief if 0 <= wall_s - at_s < MIN_SERVING_RUN_S), default=wall_s)
         if known is not None:
             del self.open[group]
             self.ended.append(EndedInterruption(group, known, max(known.since_s, since_s)))

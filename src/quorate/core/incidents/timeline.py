@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from quorate.core.incidents.downtime_causes import is_crash_looping
 from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_past_reason, format_reason
 from quorate.model.base import MutableState
 from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, PhaseDurations
-from quorate.model.resources.workload import is_in_desired_state, should_group_be_online
+from quorate.model.resources.workload import MIN_SERVING_RUN_S, is_in_desired_state, should_group_be_online
 
 FINAL_OUTCOME_DELAY_S = 5.0
 """Seconds without a new placement decision after which a failed or on-hold group's outcome is considered final."""
@@ -33,6 +34,7 @@ class AffectedGroup(MutableState):
     assigned_s: float | None = None
     gave_up_s: float | None = None
     on_hold_since_s: float | None = None
+    online_since_s: float | None = None
     done_s: float | None = None
     outcome: IncidentOutcome = "not_finished"
     why: str = ""
@@ -59,6 +61,7 @@ class AffectedGroup(MutableState):
             self.finish("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
             return [] if has_ended else ["deleted"]
         event_codes: list[str] = []
+        online_since_s, self.online_since_s = self.online_since_s, None
         now, status = known.record, view.group_status(known.record)
         if now.number != self.number:
             self.number, self.owner, self.gave_up_s = now.number, now.owner, None
@@ -95,9 +98,16 @@ class AffectedGroup(MutableState):
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet
         elif is_in_desired_state(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):
-            self.finish("online", now_s)
-            event_codes.append("online")
+            event_codes += self._stay_online(view, now_s if online_since_s is None else online_since_s, now_s)
         return event_codes
+
+    def _stay_online(self, view: ClusterView, since_s: float, now_s: float) -> list[str]:
+        """Record the recovery. After a crash loop, the group must first keep running for a while."""
+        self.online_since_s = since_s
+        if is_crash_looping(view, self.group) and now_s < since_s + MIN_SERVING_RUN_S:
+            return []
+        self.finish("online", since_s)
+        return ["online"]
 
     def durations(self, detect_ms: int, fenced_from_s: float) -> PhaseDurations:
         """Return how long each failover phase (detect, fence, decide, stop, start) took for the group.
