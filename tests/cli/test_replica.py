@@ -12,6 +12,7 @@ import pytest
 from in_memory.command_line import CommandLine
 from in_memory.database_group import DatabaseGroup
 
+from quorate.api.procedures import carry_out
 from quorate.control.execution import wait
 from quorate.model import keys
 from quorate.model.base import replace
@@ -123,7 +124,7 @@ def test_restart_is_refused_while_a_replica_is_stalled(line: CommandLine, databa
 
 
 @pytest.mark.parametrize(("timeout", "status"), [("0.1", 3), ("60", 130)])
-def test_unfinished_restart_says_what_goes_on_and_what_remains(
+def test_cluster_finishes_a_restart_whose_command_has_ended(
     line: CommandLine, database: ObedientDatabase, timeout: str, status: int
 ) -> None:
     database.hangs_at, database.interrupts = "restart 2", status == 130
@@ -132,8 +133,15 @@ def test_unfinished_restart_says_what_goes_on_and_what_remains(
         shown = line.run("replica", "restart", "db", "--timeout", timeout, status=status)
     finally:
         signal.signal(signal.SIGINT, previous)
-    assert "the restart of the replica on node2 continues in the cluster" in shown
-    assert "then run: quorate replica restart db --node node3 --wait; then run: quorate group move db --wait" in shown
+    assert "the cluster continues the rolling restart of group db" in shown
+    assert "is at step 1 of 3" in line.run("cluster", "operations")
+    assert "already deleting group db, or restarting its replicas" in line.run("replica", "restart", "db", status=2)
+    database.hangs_at = ""
+    obeying = asyncio.run_coroutine_threadsafe(database.obey(), line.loop)
+    line.do(carry_out(line.world, line.world.group_id("db"), "rolling-restart", 60))  # as the coordinator does
+    obeying.cancel()
+    assert database.done[-3:] == ("restart 2", "restart 3", "move")
+    assert "rolling-restart group db: done" in line.run("cluster", "operations")
 
 
 def test_failed_rebuild_and_its_repetition_say_why_the_base_backup_fails(

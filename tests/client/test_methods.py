@@ -13,7 +13,7 @@ import pytest
 from client_methods import methods_of
 from in_memory.two_nodes import TwoNodes
 
-from quorate.client import ChangeFailed, Refused, open_cluster
+from quorate.client import NotFinished, Refused, open_cluster
 from quorate.model.base import Value
 from quorate.schema import api
 
@@ -103,10 +103,10 @@ def test_program_adds_a_service_and_removes_it(nodes: TwoNodes) -> None:
 def test_group_that_does_not_stop_is_never_reported_as_removed(nodes: TwoNodes) -> None:
     nodes.stop_coordinator()
     with open_cluster("alpha") as cluster:
-        with pytest.raises(ChangeFailed, match="not deleted"):
+        with pytest.raises(NotFinished, match="still stopping"):
             cluster.remove("web", timeout_s=0)
-        with pytest.raises(ChangeFailed, match="not deleted"):
-            cluster.change(api.DESTROY_GROUP("web"), wait_s=0).wait()
+        with pytest.raises(NotFinished):
+            cluster.change(api.DESTROY_GROUP("web"), wait_s=0).wait(0.1)
         assert cluster.groups.show("web").name == "web"
 
 

@@ -300,6 +300,7 @@ _SINGLE_ROUTES: Final = (
         command_handler(restart.restart_group, restart.until_restarted(wait.until_group_online), steady=changed_object),
     ),
     _route(api.RESTART_REPLICA, command_handler(replicas.restart_replica, replicas.until_replica_recovered)),
+    _route(api.RESTART_REPLICAS, group_handlers.restart_replicas),
     _route(api.REBUILD_REPLICA, command_handler(replicas.rebuild_replica, replicas.until_replica_recovered)),
     _route(api.MOVE_GROUP, group_handlers.move_group),
     _route(

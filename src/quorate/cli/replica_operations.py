@@ -12,9 +12,8 @@ from quorate.cli.remote_hosts import echo_progress_line
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.client.modes import run_blocking
-from quorate.client.rolling_restart import plan_rolling_restart
-from quorate.model.problems import Refused
-from quorate.model.text.formatting import join_names
+from quorate.client.rolling_restart import restart_replicas
+from quorate.model.problems import Problem, Refused, warning
 from quorate.output.replicas import replica_state_label
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema import api
@@ -35,25 +34,25 @@ def restart_or_rebuild_replica(
 
 
 def rolling_restart(session: Session, group: str) -> ChangeResponse:
-    """Do a rolling restart: restart each standby, then switch over. Return the last response.
-
-    Raise Refused if a step is not possible.
-    """
-    plan = run_blocking(plan_rolling_restart(session.connection, group, session.reason))
-    for problem in plan.warnings:
-        print_problem(problem)
+    """Let the cluster restart each standby and then switch over, and wait. Raise Refused if a step is not possible."""
     if session.preview:
-        echo_progress_line(f"the replicas on {join_names(plan.steps[:-1])} would restart, one after the other; then:")
-        return plan.switchover
-    session.wait_s = session.timeout_s
+        return session.change(api.RESTART_REPLICAS(group))
+    steps = list[Problem]()
 
-    async def restart(node: str) -> ChangeResponse:
-        return restart_or_rebuild_replica(session, group, node, "restart")
+    def show(problem: Problem) -> None:
+        if problem.code == "restart_unfinished":
+            steps.append(problem)
+            echo_progress_line(problem.what.partition(", at ")[2])
+        elif problem.code == "replica_request_continues":
+            echo_progress_line(f"  {problem.what}")
+        else:
+            print_problem(problem)
 
     try:
-        return run_blocking(plan.run(session.timeout_s, restart, echo_progress_line))
+        return run_blocking(restart_replicas(session.connection, group, session.reason, session.timeout_s, show))
     except KeyboardInterrupt:
-        print_problem(plan.unfinished_warning())
+        unknown = warning("restart_unfinished", group=group, step="its first step, if it has begun", id="ID")
+        print_problem(steps[-1] if steps else unknown)
         raise
 
 

@@ -79,20 +79,20 @@ class Subject[M: Mode](Methods[M]):
     """Base class of the methods for one subject, such as groups."""
 
     async def _change(self, request: ApiRequest[ChangeResponse], options: Options) -> Pending[M]:
-        return Pending(self._connection, *await _send(self._connection, request, options))
+        return Pending(self._connection, *await send_keyed_change(self._connection, request, options))
 
 
 async def send_change(
     connection: Connection, request: ApiRequest[ChangeResponse], **options: Unpack[Options]
 ) -> ChangeResponse:
     """Send a change, and return the response. May raise Refused or CallFailed."""
-    return (await _send(connection, request, options))[1]
+    return (await send_keyed_change(connection, request, options))[1]
 
 
-async def _send(
+async def send_keyed_change(
     connection: Connection, request: ApiRequest[ChangeResponse], options: Options
 ) -> tuple[ApiRequest[ChangeResponse], ChangeResponse]:
-    """Return the request with its idempotency key, and the response."""
+    """Send a change. Return the request with its idempotency key, and the response."""
     check_keywords(options, Options.__optional_keys__)
     request = request.with_query(reason=options.get("reason", ""), preview=options.get("dry_run", False))
     has_key = "change_id" in request.operation.query and "preview" not in request.query

@@ -124,6 +124,9 @@ MONITOR_HEARTBEAT = "alive"
 DRILL = "drill/"
 """Drills and their results, by the ID of the change that requested them. Only the newest ones are kept."""
 
+PROCEDURE = "procedure/"
+"""The latest change of several steps of each group, by group. Releases before 2.1 do not read it."""
+
 NODE_FAILURES = "node-failures/"
 """The failures of each node that count for its quarantine, by node number."""
 
@@ -154,6 +157,7 @@ CACHED_PREFIXES = (
     INCIDENT,
     PLANNED_MOVES,
     DRILL,
+    PROCEDURE,
     FENCING,
     FORCED_QUORUM,
     CLUSTER_FORMATION,

@@ -54,6 +54,7 @@ _VERBS: Final = {
     "evict": "evicted",
     "fail": "simulated a failure of",
     "fence": "fenced",
+    "give up": "left a change of {} unfinished",
     "join": "added",
     "maintenance": "began the maintenance of",
     "move": "moved",

@@ -129,13 +129,21 @@ def _session_list(value: SessionList) -> Page:
 
 
 def _operations(found: OperationList) -> Page:
-    if not found.operations:
-        return Page((Section(sentences=("no operation is under way",)),))
     rows = tuple(
         (one.id, f"{one.verb} {one.kind} {one.name}{' to ' if one.to else ''}{one.to}", one.began_at, one.author)
         for one in found.operations
     )
-    return Page((Section(table=Table(("id", "operation", "began at", "by"), rows)),))
+    states = (
+        *(f"{one.verb} group {one.name} is at {one.progress}" for one in found.operations if one.progress),
+        *(
+            f"{one.verb} group {one.name}: {'; '.join(it.what for it in one.problems) or one.state}"
+            for one in found.ended
+        ),
+    )
+    if not rows:
+        return Page((Section(sentences=("no operation is under way", *states)),))
+    table = Section(table=Table(("id", "operation", "began at", "by"), rows))
+    return Page((table, Section(sentences=states)) if states else (table,))
 
 
 def event_lines(event: Event) -> list[str]:

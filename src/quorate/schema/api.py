@@ -222,6 +222,7 @@ START_GROUP: Final = change(
 STOP_GROUP: Final = change("POST", "/v1/groups/{name}/stop", Role.OPERATOR, NoInput, "ignore_locked", "force")
 RESTART_GROUP: Final = change("POST", "/v1/groups/{name}/restart", Role.OPERATOR, NoInput, "ignore_locked")
 RESTART_REPLICA: Final = change("POST", "/v1/groups/{name}/restart-replica", Role.OPERATOR, ReplicaActionRequest)
+RESTART_REPLICAS: Final = change("POST", "/v1/groups/{name}/restart-replicas", Role.OPERATOR, NoInput)
 REBUILD_REPLICA: Final = change("POST", "/v1/groups/{name}/rebuild-replica", Role.ADMINISTRATOR, ReplicaActionRequest)
 MOVE_GROUP: Final = change("POST", "/v1/groups/{name}/move", Role.OPERATOR, MoveRequest, "ignore_locked")
 CANCEL_MOVE: Final = change("POST", "/v1/groups/{name}/cancel-move", Role.OPERATOR, NoInput)

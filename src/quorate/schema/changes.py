@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Annotated, Any, Literal, TypeAlias
 
 from quorate.model.base import Value
-from quorate.model.formats import Timestamp, one_of
+from quorate.model.cluster.procedures import ProcedureState
+from quorate.model.formats import Timestamp, TimestampOrEmpty, one_of
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
@@ -45,7 +46,9 @@ class ChangeResponse(Value, frozen=True, kw_only=True):
     A preview changes nothing, and its `outcome` is `preview`."""
 
 
-OperationVerb: TypeAlias = Literal["move", "online", "drain", "evict", "rebuild-member", "upgrade", "rolling-update"]
+OperationVerb: TypeAlias = Literal[
+    "move", "online", "drain", "evict", "rebuild-member", "upgrade", "rolling-update", "delete", "rolling-restart"
+]
 """What an operation does. `online` starts a group on a node other than its owner."""
 
 
@@ -68,6 +71,14 @@ class Operation(Value, frozen=True, kw_only=True):
     """The reason that `author` gave. Empty if there is none."""
     began_at: Timestamp = ""
     """When the operation was requested."""
+    progress: str = ""
+    """The current step of a deletion or a rolling restart, as text. Empty for other operations."""
+    state: ProcedureState = "running"
+    """Whether the operation is in progress, or how it has ended."""
+    ended_at: TimestampOrEmpty = ""
+    """When the operation ended. Empty while it runs."""
+    problems: tuple[Problem, ...] = ()
+    """Why the operation has failed, or was cancelled."""
 
 
 class OperationList(Value, frozen=True, kw_only=True):
@@ -77,6 +88,8 @@ class OperationList(Value, frozen=True, kw_only=True):
     """The revision and the age of the data in this response."""
     operations: tuple[Operation, ...] = ()
     """The unfinished operations, oldest first. Empty if nothing is in progress."""
+    ended: tuple[Operation, ...] = ()
+    """The last deletion or rolling restart of each group, if it has ended within the last hour, oldest first."""
 
 
 class RenameRequest(Value, frozen=True, kw_only=True):

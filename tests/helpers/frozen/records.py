@@ -73,6 +73,7 @@ IN_STORE = {
     "planned-moves/*": "PlannedMoves",
     "alert/*": "Alert",
     "drill/*": "Drill",
+    "procedure/*": "Procedure",
     "node-failures/*": "NodeFailureHistory NodeFailures",
     "availability/*": "GroupAvailability",
     "last-coordinator": "CoordinatorLastActive LastCoordinator",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from quorate.api.call import ApiCall, changed_object, single_change_handler, to_response, until_committed
+from quorate.api.call import ApiCall, changed_object, single_change_handler, until_committed
 from quorate.api.handlers.preflight_handlers import (
     PropertyChecks,
     check_disks,
@@ -12,25 +12,23 @@ from quorate.api.handlers.preflight_handlers import (
     find_already_running,
 )
 from quorate.api.handlers.readiness_handlers import check_targets
+from quorate.api.procedures import run_procedure
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
-from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete
-from quorate.control.execution.clone_rules import clone_problems
-from quorate.control.execution.executor import commit_command, execute
-from quorate.control.execution.lookup import find_group, find_node, find_or_refuse, find_resource
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.lookup import find_group, find_node, find_resource
 from quorate.control.execution.stable_start import FIRST_HEALTH_CHECK_WAIT_S, wait_for_new_health_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
-from quorate.control.groups import resource_definition
+from quorate.control.groups import procedures, resource_definition
 from quorate.control.groups.control_verbs import call_control_verb, record_reload, reload_and_watch
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
 from quorate.control.groups.start_on_node import start_group_on_node
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.probation import health_check_digest
 from quorate.runtime.threads import in_thread
 from quorate.schema.api_operation import NoInput
@@ -98,45 +96,29 @@ async def set_maintenance(call: ApiCall[MaintenanceRequest]) -> ChangeResponse:
 
 
 async def destroy_group(call: ApiCall[NoInput]) -> ChangeResponse:
-    """Stop a group, then delete it with its resources.
+    """Stop a group, then delete it with its resources. The cluster finishes that, however long the stop takes.
 
-    If the group does not stop in time, nothing is deleted.
+    Without `wait_s`, the request waits for 15 s.
     """
-    if call.committed is not None:
-        found = call.committed.result
-        if found.changed:
-            return to_response(found, "done")
-        # The caller follows a request that has given up. Nothing deletes the group later.
-        name = find_or_refuse(find_group, call.context.view, call.name).name
-        kept = warning("group_not_deleted", where=f"group.{name}", group=name)
-        return ChangeResponse(id=found.id, name=name, changed=False, outcome="failed", problems=(kept,))
-    timeout_s = call.wait_s if call.wait_s is not None else DESTROY_STOP_TIMEOUT_S
     ignore = call.flag("ignore_locked")
-
-    def take_offline(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
-        deletion = [delete(keys.SPEC_GROUP + find_or_refuse(find_group, view, call.name).id)]
-        if problems := clone_problems(view, deletion, change_context.types):
-            raise Refused(problems)  # otherwise the group would be stopped but not deleted
-        return groups.stop_group(view, call.name, change_context, ignore_locked=ignore)
-
-    if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:
-        return await _delete(call, call.name)  # a preview of `take_offline` would not show the deletion
-    begun = await commit_command(call.context, take_offline, call.step_context())
-    done = begun.result
-    outcome = await wait.wait_for(call.context, wait.until_group_offline(done.id), timeout_s, begun.revision)
-    if outcome != "done":
-        kept = warning("group_not_deleted", where=f"group.{done.name}", group=done.name)
-        return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome=outcome, warnings=(kept,))
-    return await _delete(call, done.id)
-
-
-async def _delete(call: ApiCall[NoInput], group: str) -> ChangeResponse:
-    deleted = await execute(
-        call.context,
-        lambda view, change_context: groups.delete_group(view, group, change_context, with_resources=True),
-        call.change_context(),
+    return await run_procedure(
+        call,
+        "delete",
+        lambda view, change_context: procedures.begin_deletion(view, call.name, change_context, ignore_locked=ignore),
+        call.wait_s if call.wait_s is not None else DESTROY_STOP_TIMEOUT_S,
     )
-    return to_response(deleted, "done")
+
+
+async def restart_replicas(call: ApiCall[NoInput]) -> ChangeResponse:
+    """Restart the standbys of a database one at a time, and then do a switchover. The cluster carries out all steps."""
+    if (spec := find_group(call.context.view, call.name, [])) is not None:
+        await check_targets(call, [spec], 0)
+    return await run_procedure(
+        call,
+        "rolling-restart",
+        lambda view, change_context: procedures.begin_rolling_restart(view, call.name, change_context),
+        call.wait_s,
+    )
 
 
 @single_change_handler

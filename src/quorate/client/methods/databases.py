@@ -11,7 +11,7 @@ from quorate.client.changes import DEFAULT_WAIT_TIMEOUT_S, Options, Pending, Sub
 from quorate.client.connection import Connection
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.client.modes import Mode, method
-from quorate.client.rolling_restart import fetch_replicas, plan_rolling_restart
+from quorate.client.rolling_restart import fetch_replicas, restart_replicas
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.model.resources.database_jobs import (
@@ -50,15 +50,9 @@ class Replicas[M: Mode](Subject[M]):
         """Restart the replicas one at a time, and then do a switchover. Only the switchover interrupts writers.
 
         The method always waits. Raise Refused before the first step if any step is not possible. Raise ChangeFailed if
-        a step fails, and NotFinished if one takes more than `timeout_s` seconds; its problems name the remaining steps.
+        a step fails, and NotFinished if one takes more than `timeout_s` seconds; the cluster then continues.
         """
-
-        async def restart(node: str) -> ChangeResponse:
-            request = api.RESTART_REPLICA(group, body=ReplicaActionRequest(node=node))
-            return await send_change(self._connection, request, reason=reason, wait_s=timeout_s)
-
-        steps = await plan_rolling_restart(self._connection, group, reason)
-        changed = await steps.run(timeout_s, restart, lambda _: None)
+        changed = await restart_replicas(self._connection, group, reason, timeout_s, lambda _: None)
         if changed.outcome != "done":
             raise (NotFinished if changed.outcome == "pending" else ChangeFailed)(changed.problems)
         return changed

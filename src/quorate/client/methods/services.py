@@ -18,7 +18,7 @@ from quorate.client.changes import (
     send_change,
 )
 from quorate.client.connection import Connection
-from quorate.client.errors import ChangeFailed
+from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.client.modes import Mode, method
 from quorate.client.preflight import preflight_warnings, with_preflight_warnings
 from quorate.model.base import replace
@@ -144,14 +144,14 @@ class Services[M: Mode](Subject[M]):
         """Stop a service, and delete its group with its resources, secrets and checkpoints. Data on disks stay.
 
         The group with the virtual IP of a cloned service is removed, too. The method always waits. If a group is not
-        offline after `timeout_s` seconds, it is not deleted, and ChangeFailed is raised.
+        offline after `timeout_s` seconds, NotFinished is raised, and the cluster deletes that group later.
         """
 
         async def destroy(group: GroupView) -> ChangeResponse:
             request = api.DESTROY_GROUP(group.name, ignore_locked=ignore_locked)
             changed = await send_change(self._connection, request, reason=reason, wait_s=timeout_s)
             if changed.outcome != "done":
-                raise ChangeFailed((*changed.problems, *changed.warnings))
+                raise (NotFinished if changed.outcome == "pending" else ChangeFailed)(changed.problems)
             return changed
 
         group = await self._connection.send(api.SHOW_GROUP(name))

@@ -13,6 +13,7 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import cache_freshness, format_rfc3339
 from quorate.control.groups.move import cancel_move
+from quorate.control.groups.procedures import cancelled_problem, describe_step, end_procedure
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.control.nodes.rolling_update import cancel_rolling_update
 from quorate.core.membership.upgrade_order import pending_upgrade
@@ -28,10 +29,29 @@ from quorate.schema.nodes import ResumeRequest
 def list_operations(context: Context) -> OperationList:
     """Return the operations in progress, oldest first."""
     found = sorted(_in_progress(context.view), key=lambda one: one.id)
-    return OperationList(as_of=cache_freshness(context), operations=tuple(found))
+    ended = sorted((one for one in _procedures(context.view) if one.state != "running"), key=lambda one: one.id)
+    return OperationList(as_of=cache_freshness(context), operations=tuple(found), ended=tuple(ended))
+
+
+def _procedures(view: ClusterView) -> Iterator[Operation]:
+    for procedure in (known.record for known in view.procedures.values()):
+        yield Operation(
+            id=procedure.id,
+            verb=procedure.verb,
+            kind="group",
+            name=procedure.name,
+            author=procedure.author,
+            reason=procedure.reason,
+            began_at=format_rfc3339(change_id_time_s(procedure.id) or 0.0),
+            progress=describe_step(procedure),
+            state=procedure.state,
+            ended_at=format_rfc3339(procedure.ended_s) if procedure.ended_s else "",
+            problems=procedure.problems,
+        )
 
 
 def _in_progress(view: ClusterView) -> Iterator[Operation]:
+    yield from (one for one in _procedures(view) if one.state == "running")
     for group, intent in view.intents.items():
         move = intent.record.move
         if move is not None and not move.cancels and group in view.groups:
@@ -83,6 +103,8 @@ def _operation(
 def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Cancel the operation with this id: a move, a drain, a rolling update, or an eviction whose node still has groups.
 
+    A deletion or a rolling restart begins no further step.
+
     If the operation moves several groups, all these moves are canceled. Raises Refused if no such operation is in
     progress, or if it cannot be canceled.
     """
@@ -115,6 +137,10 @@ def _cancel(view: ClusterView, operation: Operation, change_context: ChangeConte
             return resume_node(view, operation.name, ResumeRequest(), change_context)
         case "rolling-update":
             return cancel_rolling_update(view, change_context)
+        case "delete" | "rolling-restart":
+            procedure = next(known.record for known in view.procedures.values() if known.record.id == operation.id)
+            why = [cancelled_problem(procedure, f"{change_context.author} has cancelled it")]
+            return end_procedure(view, procedure, "cancelled", why, change_context)
         case "rebuild-member" | "upgrade":
             where, name = quote_name(operation.id), operation.name
             raise Refused([error("operation_cannot_be_cancelled", where="id", id=where, node=name)])

@@ -24,6 +24,7 @@ from quorate.model.cluster.fencing import FenceDevice, FenceHistory
 from quorate.model.cluster.lease_expiry import LeaseExpiryStatus
 from quorate.model.cluster.membership import ClusterFormationRecord, NodeFailureHistory, WatchdogStatus
 from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec, RebuildHold
+from quorate.model.cluster.procedures import Procedure
 from quorate.model.cluster.rolling_update import RollingUpdate
 from quorate.model.cluster.topology import HeartbeatPathsStatus, NetworkSpec, NodeAdaptersStatus
 from quorate.model.cluster.versions import SoftwareInfo
@@ -103,6 +104,7 @@ _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.INCIDENT: lambda view, name, record: record.put(view.incidents, name, Incident),
     keys.PLANNED_MOVES: lambda view, name, record: record.put(view.planned_moves, int(name), PlannedMoves),
     keys.DRILL: lambda view, name, record: record.put(view.drills, name, Drill),
+    keys.PROCEDURE: lambda view, name, record: record.put(view.procedures, name, Procedure),
     keys.USER: lambda view, name, record: record.put(view.users, name, UserCertificate),
     keys.PASSWORD: lambda view, name, record: record.put(view.passwords, name, PasswordRecord),
     keys.SESSION: lambda view, name, record: record.put(view.sessions, name, ConsoleSession),
@@ -167,6 +169,8 @@ class ClusterView:
         self.planned_moves: dict[int, Versioned[PlannedMoves]] = {}
         """The outcomes of requested moves, by the revision of the request."""
         self.drills: dict[str, Versioned[Drill]] = {}
+        self.procedures: dict[str, Versioned[Procedure]] = {}
+        """The running and the recently ended procedures, by group."""
         self.users: dict[str, Versioned[UserCertificate]] = {}
         """The certificates of users, by the hash of the public key."""
         self.passwords: dict[str, Versioned[PasswordRecord]] = {}

@@ -38,6 +38,7 @@ from quorate.node.tasks.cluster.fencing import FencingTask
 from quorate.node.tasks.cluster.installed_version import watch_installed_version
 from quorate.node.tasks.cluster.networks import NetworkTask
 from quorate.node.tasks.cluster.power_off_tests import PowerOffTestTask
+from quorate.node.tasks.cluster.procedures import ProcedureTask
 from quorate.node.tasks.cluster.rolling_update import RollingUpdateTask
 from quorate.node.tasks.database.backups import BackupTask
 from quorate.node.tasks.database.compaction import CompactionTask
@@ -100,6 +101,7 @@ class BackgroundTasks:
         self._listeners = listeners
         self.evictions = EvictionTask(context)
         self.rolling_update = RollingUpdateTask(context)
+        self.procedures = ProcedureTask(api, listeners.listening)
         self.networks = NetworkTask(context)
         self.units = UnitControlTask(context)
         self.servers = UnmanagedServerTask(context, os.getppid())
@@ -183,7 +185,7 @@ class BackgroundTasks:
         changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.catch_errors
         waiting = (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate, self.readiness)
-        for task in (*waiting, self.local_state, self.rolling_update, self.metrics_endpoint):
+        for task in (*waiting, self.local_state, self.rolling_update, self.procedures, self.metrics_endpoint):
             task.wake.on_change(batch)
         with contained("networks"):
             self.networks.on_change(batch)
@@ -239,6 +241,7 @@ class BackgroundTasks:
             "read position": self.read_position.run,
             "evictions": self.evictions.run,
             "rolling update": self.rolling_update.run,
+            "procedures": self.procedures.run,
             "installed version": lambda: watch_installed_version(context, self._hosts.has_old_hosts),
             "upgrade": self.upgrade.run,
             "monitor heartbeats": self.monitors.run,

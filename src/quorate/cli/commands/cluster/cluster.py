@@ -142,10 +142,12 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
 def operations(session: Session, operation_id: str | None, cancel: bool) -> None:
     r"""List the operations in progress, or cancel one.
 
-    These are moves, drains, evictions, rolling updates, and rebuilds of etcd members, oldest first.
+    These are moves, drains, evictions, deletions of groups, rolling restarts of replicas, rolling updates, and rebuilds
+    of etcd members, oldest first. The result of a deletion or a rolling restart is listed for an hour.
 
     You can cancel a move, a drain, a rolling update, or an eviction whose node still has groups. A group that has
-    begun to move returns to its node. A drained node takes groups again.
+    begun to move returns to its node. A drained node takes groups again. A cancelled deletion or rolling restart begins
+    no further step.
 
     \b
     Examples:

@@ -82,7 +82,7 @@ def restart(session: Session, name: str, node: str) -> None:
 
     Afterwards, all nodes use the settings that needed a restart, and a newly installed minor version. Writers are
     interrupted only by the switchover. Without --node, the command always waits, and stops at the first step that
-    fails. --timeout applies to each step.
+    fails. --timeout applies to each step. After a timeout or Ctrl-C, the cluster carries out the remaining steps.
 
     \b
     Example:

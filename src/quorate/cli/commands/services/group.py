@@ -301,7 +301,8 @@ def delete(session: Session, name: str, force: bool, stops: bool, yes: bool, ign
     r"""Delete a group.
 
     Without options, the group must be offline and empty. With --stop, the command always waits until the group is
-    offline. If that takes longer than --timeout, the group is not deleted. To undo `quorate add`, use `quorate remove`.
+    offline. If that takes longer than --timeout, the cluster deletes the group later. To undo `quorate add`, use
+    `quorate remove`.
 
     \b
     Examples:

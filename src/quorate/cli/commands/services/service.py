@@ -221,7 +221,7 @@ def remove(session: Session, name: str, yes: bool, ignore_locked: bool) -> None:
     checkpoints. It does the same with GROUP-address, the group with the virtual IP of a cloned service. Data on disks,
     database directories and backups are not deleted.
 
-    The command always waits. If a group is not offline after --timeout, it is not deleted.
+    The command always waits. If a group is not offline after --timeout, the cluster deletes it later.
 
     \b
     Examples:
