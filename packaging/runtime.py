@@ -163,6 +163,17 @@ def add_libraries(directory: Path, *, is_local: bool) -> list[Component]:
     ]
 
 
+def add_scripts(directory: Path) -> list[Component]:
+    """Add the licences of the libraries that the console ships, each in a directory NAME-VERSION."""
+    found = list[Component]()
+    for text in sorted(Path(__file__).parents[1].glob("src/quorate/web/static/*/LICENSE")):
+        name, _, version = text.parent.name.rpartition("-")
+        (directory / "licences" / name).mkdir(parents=True)
+        shutil.copy(text, directory / "licences" / name)
+        found.append(component(name, version, f"pkg:npm/{name}@{version}", text.read_text().partition("\n")[0]))
+    return found
+
+
 def _licence(library: metadata.Distribution) -> str:
     named = library.metadata.get_all("License-Expression") or library.metadata.get_all("License") or [""]
     return str(named[0]) if "\n" not in named[0] else ""
@@ -188,7 +199,7 @@ def main() -> None:
             add_etcd(directory, inputs.etcd_files() / "usr/bin/etcd", is_local=False),
             *add_licences_of_etcd(directory),
         ]
-    found += add_libraries(directory, is_local=is_local)
+    found += [*add_libraries(directory, is_local=is_local), *add_scripts(directory)]
     about = {"component": {"type": "application", "name": "quorate", "version": "@VERSION@"}}
     listed = {"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": about, "components": found}
     (directory / "components.json").write_text(json.dumps(listed, indent=1) + "\n")

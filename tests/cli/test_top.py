@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -278,3 +279,13 @@ async def test_keys_jump_through_the_list_and_show_their_own_help(line: CommandL
         await ann.sees("select a row (also j and k)")
         await ann.pilot.press("escape")
         await ann.sees("▸ web ")
+
+
+async def test_maintenance_that_another_person_has_begun_meanwhile_is_not_replaced(line: CommandLine) -> None:
+    async with person(line) as ann:
+        await ann.click("node2", RIGHT_BUTTON)
+        await ann.sees("Begin the maintenance of node2…")
+        await ann.click("Begin the maintenance of node2…")
+        await ann.sees("This is not possible now")  # it has no reason yet
+        await asyncio.to_thread(line.run, "node", "maintenance", "node2", "--reason", "theirs")
+        await ann.sees("somebody else has changed the maintenance")

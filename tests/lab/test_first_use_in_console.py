@@ -63,7 +63,7 @@ def confirm(page: Page) -> None:
 
 
 def give_settings(page: Page, text: str) -> None:
-    page.get_by_role("dialog").locator("[name$=settings]").fill(text)
+    page.get_by_role("dialog").locator("[name='set:settings']").fill(text)
     expect(page.get_by_role("dialog").locator("code")).to_contain_text(text)
     confirm(page)
 
@@ -90,12 +90,13 @@ def test_mistyped_setting_of_postgresql_is_refused_and_the_right_one_waits_for_a
     page.get_by_role("link", name="server", exact=True).click()
     page.get_by_role("link", name="Change…", exact=True).first.click()
     dialog = page.get_by_role("dialog")
-    dialog.locator("[name$=settings]").fill("shared_bufers=64MB")
+    dialog.locator("[name='set:settings']").fill("shared_bufers=64MB")
     expect(dialog.get_by_text('unrecognized configuration parameter "shared_bufers"')).to_be_in_viewport()
     give_settings(page, "shared_buffers=64MB")
     page.goto("/groups/db")
     box = page.locator(".notice.warn")
     expect(box).to_contain_text("to use shared_buffers")
-    expect(box).to_contain_text("quorate replica restart db")
-    assert quorate(lab, 1, "replica", "restart", "db").returncode == 0
+    box.get_by_role("link", name="Restart all replicas of db").click()
+    confirm(page)
+    expect(page.locator(".result")).to_contain_text("Restart all replicas of db: done")
     expect(page.locator(".notice")).to_have_count(0)

@@ -101,7 +101,9 @@ def test_checkers_of_packages_find_no_error_that_is_not_explained(release: Path)
 
 def test_every_component_is_listed_and_has_its_licence(release: Path, program: Path) -> None:
     components = json.loads(next(release.glob("*.cdx.json")).read_text())["components"]
-    assert {"python", "openssl", "libpq", "etcd", "golang-google-grpc", "click"} <= {one["name"] for one in components}
+    assert {"python", "openssl", "libpq", "etcd", "golang-google-grpc", "click", "idiomorph"} <= {
+        one["name"] for one in components
+    }
     for one in components:
         name = one["name"]
         if one["purl"].startswith("pkg:pypi/"):

@@ -3,47 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import os
 import re
-from collections.abc import AsyncIterator, Awaitable, Iterable, Sequence
-from dataclasses import dataclass
-from pathlib import Path
+from collections.abc import Iterable, Sequence
 from urllib.parse import quote
 
 import pytest
-import pytest_asyncio
-import uvicorn
 from axe_playwright_python.async_playwright import Axe
 from in_memory.commands_run import make_group, make_resource, run
-from in_memory.console_browser import add_past
+from in_memory.database_group import DatabaseGroup
 from in_memory.fenced_nodes import strand
-from in_memory.node_in_memory import NodeInMemory, faces_world
+from in_memory.real_browser import PASSWORD, PHONE, SCREEN, Window, address, answer_database_jobs, chromium, window
 from in_soak import first
-from playwright.async_api import Browser, Locator, Page, Route, ViewportSize, async_playwright, expect
+from playwright.async_api import Locator, Page, Route, ViewportSize, expect
 from servers.tcp_proxy import TcpProxy
 
-from quorate.adapters.passwords import hash_password
-from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.fence_devices import create_device
-from quorate.control.cluster.sessions import end_session, set_password
-from quorate.control.groups.group import start_group
+from quorate.control.cluster.sessions import end_session
+from quorate.control.groups.group import delete_group
 from quorate.model import keys
 from quorate.model.cluster.membership import MemberRecord, NodeFailureHistory, SuspicionRecord
 from quorate.model.cluster.versions import SoftwareInfo
-from quorate.model.monitoring.incident import Incident, IncidentGroup
 from quorate.model.resources.node_check import NodeCheck
 from quorate.output.actions import ACTIONS
 from quorate.schema.fencing import NewFenceDevice
-from quorate.web.app import Console
-from quorate.web.daemon_client import DaemonClient
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow, pytest.mark.needs("chromium")]
 
-CHROMIUM = "/usr/bin/chromium"
-TIMEOUT_MS = 90_000
-CLOSE_TIMEOUT_S = 15.0
-PASSWORD = "correct horse battery"
+__all__ = ["address", "chromium", "window"]
 PAGES = (
     "/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/networks", "/quorum",
     "/incidents",
@@ -57,91 +43,6 @@ PAGES = (
 )  # fmt: skip
 COLOURFUL = ("/", "/groups/web", "/groups/web/move", "/make/service?step=2&template=program")
 """Pages that have every colour of the style sheet."""
-SCREEN, PHONE = ViewportSize(width=1440, height=900), ViewportSize(width=390, height=844)
-STRANGE = '<img src=x onerror="alert(1)"> \u202e'
-
-
-@dataclass(frozen=True)
-class Window:
-    """A page of the browser, in which an administrator is signed in, and the cluster that it shows."""
-
-    world: NodeInMemory
-    page: Page
-    messages: list[str]
-    """What the browser has written into its log."""
-
-    async def open(self, path: str) -> None:
-        await self.page.goto(path)
-
-
-async def close_in_time(closing: Awaitable[None]) -> None:
-    """Wait until the browser has closed something. On a busy machine, it sometimes does not say so."""
-    with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(CLOSE_TIMEOUT_S):
-            await closing
-
-
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def chromium() -> AsyncIterator[Browser]:
-    """One browser for all tests, because its start takes longer than most of them."""
-    async with async_playwright() as playwright:
-        browser = await playwright.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox"])
-        yield browser
-        await close_in_time(browser.close())
-
-
-@pytest_asyncio.fixture(loop_scope="module")
-async def address(tmp_path: Path) -> AsyncIterator[tuple[NodeInMemory, str]]:
-    """The address of a console, and its cluster."""
-    async with faces_world(tmp_path) as world:
-        await make_group(world)
-        await make_resource(world, "site")
-        await world.assign("web", 1)
-        await run(world, lambda view, context: start_group(view, "web", context), author="ann", reason=STRANGE)
-        await world.report_desired_states("web")
-        hashed = hash_password(PASSWORD)
-        await run(world, lambda view, context: set_password(view, "ann", "administrator", hashed, context))
-        why = "no node can run it: node1 is down; node2 is not a possible owner of its resource site"
-        affected = IncidentGroup(id="g", name="web", previous_owner=1, owner=0, outcome="offline", why=why)
-        incident = Incident(
-            id="7", cause="node_lost", nodes=(2,), summary=f"node2 failed (power); offline: web, because {why}",
-            began_s=world.wall_time_s() - 60, duration_ms=900, groups=(affected,),
-        )  # fmt: skip
-        await world.put((f"{keys.INCIDENT}7", incident))
-        await add_past(world)
-        server = ApiServer()
-        assert not await server.start(world, None, (), None, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
-        async with DaemonClient(tmp_path / "console.sock") as service:
-            console = Console(service, wait_s=0)
-            web = uvicorn.Server(
-                uvicorn.Config(console.app(), host="127.0.0.1", port=0, lifespan="off", log_config=None)
-            )
-            serving = asyncio.create_task(web.serve())
-            while not web.started:  # noqa: ASYNC110 - uvicorn reports it in no other way
-                await asyncio.sleep(0.01)
-            port = web.servers[0].sockets[0].getsockname()[1]
-            yield world, f"http://127.0.0.1:{port}"
-            await console.stop()
-            web.should_exit = web.force_exit = True
-            await serving
-        await server.stop()
-
-
-@pytest_asyncio.fixture(loop_scope="module")
-async def window(address: tuple[NodeInMemory, str], chromium: Browser) -> AsyncIterator[Window]:
-    world, base = address
-    context = await chromium.new_context(base_url=base, viewport=SCREEN, reduced_motion="reduce")
-    page, messages = await context.new_page(), list[str]()
-    page.set_default_timeout(TIMEOUT_MS)
-    expect.set_options(timeout=TIMEOUT_MS)
-    page.on("console", lambda message: messages.append(f"{message.text} {message.location['url']}"))
-    page.on("pageerror", lambda problem: messages.append(str(problem)))
-    # One test signs in as a person does. The others need no time for this page.
-    person: dict[str, str | float | bool] = {"name": "ann", "password": PASSWORD}
-    await context.request.post("/sign-in", form=person, headers={"origin": base}, max_redirects=0)
-    await page.goto("/")
-    yield Window(world, page, messages)
-    await close_in_time(context.close())
 
 
 async def faults(window: Window, pages: Iterable[str], *, asks_axe: bool) -> dict[str, object]:
@@ -205,7 +106,7 @@ async def use(page: Page, link: Locator, *, by_keyboard: bool) -> None:
 
 
 async def test_every_act_is_in_the_list() -> None:  # the mark of this file is only for async functions
-    elsewhere = {("resources", "reload")}  # it needs a unit, which test_daily_work.py has
+    elsewhere = {("resources", "reload"), ("groups", "restart-replicas")}  # test_daily_work.py has a unit and replicas
     offered = {act for act, known in ACTIONS.items() if known.is_in_menus}
     assert {(kind, verb) for kind, _, verb in ACTS} == offered - elsewhere
 
@@ -263,7 +164,7 @@ async def test_dialog_shows_new_consequences_when_something_else_is_chosen(windo
     await expect(dialog.locator("code")).to_contain_text("--to node2")
     await dialog.get_by_role("button", name="Move web").click()
     await expect(dialog).to_have_count(0)
-    await expect(page.locator(".result")).to_contain_text("Move web")  # the dialog closes before the cluster responds
+    await expect(page.locator(".result")).to_contain_text("Move web")
     move = window.world.view.intent(window.world.group_id("web")).move
     assert move is not None
     assert move.to == 2
@@ -285,9 +186,10 @@ async def test_refresh_does_not_hide_that_a_change_is_under_way(window: Window) 
     change = await held.get()
     await window.world.assign("web", 2, 2)
     await expect(page.locator(".state")).to_contain_text("on node2")
-    assert await page.locator(".result").inner_text() == "The change is under way…"
+    assert await page.get_by_text("Waiting for the cluster").is_visible()
+    await page.keyboard.press("Escape")
     await change.continue_()
-    await expect(page.locator(".result")).not_to_contain_text("The change is under way")
+    await expect(page.get_by_text("The cluster has changed meanwhile. Nothing was done.")).to_be_visible()
 
 
 async def test_fence_device_is_added_from_the_menu(window: Window) -> None:
@@ -351,7 +253,6 @@ async def test_open_page_follows_the_cluster_but_keeps_what_somebody_types(windo
     await expect(page.get_by_text(re.compile("onerror"))).to_be_visible()  # texts of others are only text
     await window.open("/groups")
     await make_group(window.world, "second")
-    await page.get_by_role("button", name="1 new").click()  # a new row does not push others away by itself
     await expect(page.get_by_role("link", name="second")).to_be_visible()
     await window.open("/make/service?step=2&template=program")
     await page.get_by_label("Name").fill("shop")
@@ -398,12 +299,12 @@ async def test_page_reaches_another_node_if_its_node_loses_power(window: Window)
         await expect(page.locator(".fresh")).to_contain_text("Live")
         proxy.silence()  # from now on, only new connections get responses
         await make_group(window.world, "second")
-        button = page.get_by_role("button", name="1 new")
+        row = page.get_by_role("link", name="second")
         for _ in range(10):  # each time, the browser can try a connection that it had kept
             await page.clock.run_for(10_000)
-            if await button.is_visible():
+            if await row.is_visible():
                 break
-        await expect(button).to_be_visible()
+        await expect(row).to_be_visible()
 
 
 async def test_consequences_follow_the_cluster_while_a_dialog_is_open(window: Window) -> None:
@@ -443,3 +344,88 @@ async def test_stranded_node_of_a_pair_takes_a_confirmation_although_the_page_is
     await window.page.get_by_role("button", name="Confirm that node2 is off").click()
     await expect(window.page.locator("[name=typed_name]")).to_have_count(0)
     assert pair.calls == ["confirmed"]
+
+
+async def test_refresh_leaves_the_focus_on_a_menu_and_in_it(window: Window) -> None:
+    """A refresh between two keys once sent the second key nowhere."""
+    page, menu = window.page, window.page.locator("header.object details.menu")
+    await window.open("/groups/web")
+    for owner, control in ((2, menu.locator("summary")), (1, menu.get_by_role("link", name="Destroy"))):
+        await control.focus()
+        await window.world.assign("web", owner, 4 - owner)
+        await expect(page.locator(".state")).to_contain_text(f"on node{owner}")
+        assert await control.evaluate("one => one === document.activeElement")
+        await page.keyboard.press("Enter")
+    await expect(page.get_by_role("dialog")).to_contain_text("Destroy web")
+    await expect(menu).not_to_have_attribute("open", "")
+    await page.keyboard.press("Escape")
+    for close in (lambda: page.keyboard.press("Escape"), page.locator("h1").click):
+        await menu.locator("summary").click()
+        await expect(menu).to_have_attribute("open", "")
+        await close()
+        await expect(menu).not_to_have_attribute("open", "")
+
+
+async def test_page_that_is_not_current_turns_gray_and_says_why(window: Window) -> None:
+    page, world = window.page, window.world
+    await make_group(world, "second")
+    await window.open("/groups/second")
+    await run(world, lambda view, context: delete_group(view, "second", context))
+    await expect(page.get_by_role("alert")).to_contain_text("no longer exists")
+    await expect(page.locator("main")).to_have_css("filter", "grayscale(1)")
+    await expect(page.locator(".fresh")).to_have_text("Not current")
+    await make_group(world, "second")
+    await expect(page.locator(".fresh")).to_contain_text("Live")
+    await expect(page.locator("main")).to_have_css("filter", "none")
+    for session in list(world.view.sessions):
+        await run(world, lambda view, context, session=session: end_session(view, session, context))
+    await expect(page.get_by_role("alert")).to_contain_text("You are signed out")
+    await expect(page.locator(".vital")).to_have_css("filter", "grayscale(1)")
+    await page.get_by_role("link", name="Sign in").click()
+    await expect(page).to_have_url("/sign-in?back=%2Fgroups%2Fsecond")
+
+
+async def test_refusal_and_its_text_survive_a_refresh(window: Window) -> None:
+    page = window.page
+    await DatabaseGroup(window.world).start()
+    await window.open("/backups")
+    await page.get_by_label("The passphrase again").fill("another")
+    await page.get_by_role("button", name="Download a backup").click()
+    await window.rename_cluster()
+    await expect(page.locator("main")).to_contain_text("passphrases differ")
+    answer_database_jobs(window.world)
+    await window.open("/groups/db/backups")
+    await page.get_by_label("Up to this time").fill("yesterday")
+    await page.get_by_role("button", name="Restore into").click()
+    await expect(page.locator("#refusal")).to_contain_text("is not a value")
+    await window.rename_cluster()
+    assert await page.get_by_label("Up to this time").input_value() == "yesterday"
+    assert "is not a value" in await page.inner_text("main")
+
+
+async def test_editor_marks_the_line_of_a_mistake(window: Window) -> None:
+    page = window.page
+    await window.open("/configuration")
+    await page.get_by_role("link", name="Edit or compare").click()
+    text = (await page.locator("[name=text]").input_value()).replace("\n  web:\n", "\n  web:\n    prioritty: 1\n")
+    await page.locator("[name=text]").fill(text)
+    line = text.splitlines().index("    prioritty: 1") + 1
+    await expect(page.get_by_role("alert")).to_contain_text(
+        f"Line {line}: groups.web.prioritty. Did you mean priority?"
+    )
+    assert "?." not in await page.get_by_role("alert").inner_text()
+    mark, editor = await page.locator(".wrong").bounding_box(), await page.locator("[name=text]").bounding_box()
+    assert mark
+    assert editor
+    assert mark["y"] - editor["y"] == pytest.approx((line - 1) * mark["height"])
+    await page.get_by_role("link", name=f"Line {line}").click()
+    mark, notice = await page.locator(".wrong").bounding_box(), await page.locator("#problems").bounding_box()
+    assert mark
+    assert notice
+    assert mark["y"] >= notice["y"] + notice["height"], "the notice must not cover the line"
+
+
+async def test_keys_go_through_the_changes(window: Window) -> None:
+    await window.open("/changes")
+    await window.page.keyboard.press("j")
+    await expect(window.page.locator(".log a").first).to_be_focused()

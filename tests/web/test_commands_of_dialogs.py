@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import pytest
 from in_memory.commands_run import run
 from in_memory.console_browser import Browser, add_past, browser
+from in_memory.database_group import DatabaseGroup
 from named_commands import fault_of, in_console
 
 from quorate.control.cluster.checks import create_check
@@ -31,6 +32,7 @@ DIALOGS = (
     *("/alerts/add", "/alerts/ops/change", "/alerts/ops/delete"),
     *("/fencing/pdu/power-off/node2", "/cluster/maintenance?keep_running=yes"),
     *("/cluster/resume-failover", "/cluster/end-maintenance", "/several/stop?group=web", "/drills/01B/stop"),
+    *("/operations/01A/cancel", "/groups/db/set-up-backups"),
     *("/settings/group/web/priority", "/settings/cluster/all/several", "/settings/node/node1/several"),
     *("/groups/web/add", "/groups/web/add?type=ip_address", "/resources/web%2Fsite/change", "/make/quorum/witness"),
     *(f"/make/service?step=2&name=shop&template={one.key}" for one in SERVICE_TEMPLATES),
@@ -55,6 +57,7 @@ async def test_every_dialog_offers_a_command_that_the_command_line_accepts(brows
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
     await add_past(browser.world)
+    await DatabaseGroup(browser.world).start()
     device = NewFenceDevice(name="pdu", plugs={"node2": "2"}, properties={"agent": "fence_ipdu"})
     await run(browser.world, lambda view, context: create_device(view, device, True, context))
     check = NewCheck(name="gateway", properties={"targets": ["ping://192.0.2.1"]})

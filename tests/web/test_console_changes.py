@@ -143,7 +143,7 @@ async def test_several_settings_of_a_group_are_changed_together_and_each_fault_i
     wrong = {"set:priority": "soon", "set:failover_threshold": "many", "set:description": "the shop"}
     faults = (await browser.http.post(path, data={**given, **wrong, "do": "look"}, headers=OWN)).text
     for name in ("priority", "failover_threshold"):
-        assert 'role="alert"' in faults.partition(f'data-live="says-set:{name}"')[2].partition("</div>")[0], name
+        assert 'role="alert"' in faults.partition(f'id="says-set:{name}"')[2].partition("</div>")[0], name
     right = {"set:priority": "3000", "set:description": "the shop"}
     looked = (await browser.http.post(path, data={**given, **right, "do": "look"}, headers=OWN)).text
     assert "quorate group set web &#39;description=the shop&#39; priority=3000" in looked
@@ -163,7 +163,7 @@ async def test_assistant_creates_a_service_and_keeps_all_answers(browser: Browse
     assert csrf_token is not None
     answers = {"csrf_token": csrf_token[1], "template": "program", "name": "shop", "address": "192.0.2.96/24"}
     asked = await browser.http.post("/make/service", data={**answers, "step": "3"}, headers=OWN)
-    assert "This field is empty" in asked.text.partition('data-live="says-user"')[2].partition("</div>")[0], (
+    assert "This field is empty" in asked.text.partition('id="says-user"')[2].partition("</div>")[0], (
         "the settings must be right before the next step"
     )
     answers |= {
@@ -501,7 +501,7 @@ async def test_assistant_keeps_people_at_the_settings_until_all_are_right(browse
     asked = (await browser.http.post("/make/service", data={**answers, **program}, headers=OWN)).text
     assert "  a/b:" in asked, "the same service as a file"
     for name in ("name", "address", "user"):
-        assert 'class="says warn"' in asked.partition(f'data-live="says-{name}"')[2].partition("</div>")[0], name
+        assert 'class="says warn"' in asked.partition(f'id="says-{name}"')[2].partition("</div>")[0], name
     agent = {"template": "agent", "name": "shop", "type": "heartbeat:nginx", "parameters": "port"}
     asked = (await browser.http.post("/make/service", data={**answers, **agent}, headers=OWN)).text
     assert "&#39;port&#39; is not a parameter" in asked
@@ -514,10 +514,10 @@ async def test_dialog_shows_all_faults_at_their_fields_and_reasons_of_the_cluste
     given = {**await browser.form(path), "reason": "x" * 1001, "possible_owners": "node9", "depends_on": "[nothing]"}
     faults = (await browser.http.post(path, data={**given, "do": "look"}, headers=OWN)).text
     for name in ("reason", "possible_owners", "depends_on"):
-        assert 'role="alert"' in faults.partition(f'data-live="says-{name}"')[2].partition("</div>")[0], name
+        assert 'role="alert"' in faults.partition(f'id="says-{name}"')[2].partition("</div>")[0], name
     assert "its new dependency is not" not in faults
     refused = (await browser.http.get("/nodes/node2/confirm-off")).text
-    assert "node2" in refused.partition('data-live="problems"')[2].partition("</div>")[0]
+    assert "node2" in refused.partition('id="problems"')[2].partition("</div>")[0]
 
 
 async def test_commands_have_the_reason_and_the_history_of_a_resource_has_changes_that_made_several(
@@ -592,7 +592,7 @@ async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browse
         await browser.http.post("/resources/site/change", data={**given, **seen, "do": "it"}, headers=OWN)
         return looked.text
 
-    assert "node9" in (await change("user@node9=www")).partition('data-live="says-node_values"')[2][:500]
+    assert "node9" in (await change("user@node9=www")).partition('id="says-node_values"')[2][:500]
     await change("'command_line@node2=/bin/sleep 8'")
     assert "Command line on node2" in (await browser.http.get("/resources/site")).text
     await change("")

@@ -27,7 +27,7 @@ from quorate.web.pages.settings import GENERAL_SECTION, format_value, parse_valu
 
 __all__ = ["browser"]
 PAGES = ("/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/nodes/node2", "/quorum")
-RED_BOX = re.compile(r'<section class="notice bad">.*?</section>|<div class="alarm" role.*?</div>', re.DOTALL)
+RED_BOX = re.compile(r'<section class="notice bad">.*?</section>|<div class="alarm" role="alert">.*?</div>', re.DOTALL)
 
 
 @pytest.fixture

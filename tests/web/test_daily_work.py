@@ -15,8 +15,12 @@ from in_memory.database_group import DatabaseGroup
 
 from quorate.control.groups.group import stop_group
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.cluster.rolling_update import RollingUpdate, UpdateProgress
+from quorate.model.monitoring.availability import GroupAvailability
 from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJobStatus, ReusableDataDirectory
+from quorate.model.resources.replication import BackupTimes
+from quorate.model.resources.workload import ResourceStatus
 from quorate.node.tasks.monitoring.machine_load import read_cpu_ticks, read_disk_bytes, read_memory_bytes
 from quorate.schema.nodes import LoadSample, NodeLoad
 from quorate.web.pages.load import load_graphs
@@ -171,3 +175,77 @@ async def test_rolling_update_shows_its_progress_and_is_cancelled(ann: Browser) 
     page = text_of(await ann.http.get("/nodes"))
     assert "by bob is running: 1 of 3 nodes are done. node3 is updated node2 drains and installs" in page
     assert "by bob" not in await confirm(ann, "/cluster/cancel-update")
+
+
+async def test_backups_are_set_up_and_the_page_follows(ann: Browser) -> None:
+    database, path = await DatabaseGroup(ann.world).start(), "/groups/db/backups"
+    ann.world.control_answers += [ControlResponse(0, problem="backups are off")] * 2
+    assert "backups are off" in text_of(await submit(ann, path, job="backup"))
+    answer(ann)
+    # Each node that is up must try the new values, and only node1 responds here.
+    others = [(keys.member_key(node), ann.world.view.authority.members[node].record) for node in (2, 3)]
+    await ann.world.put(*((key, replace(member, state="down")) for key, member in others))
+    page = await confirm(ann, "/groups/db/set-up-backups", backup_options="repo1-path=/a,repo1-retention-full=4")
+    await ann.world.put(*others)
+    assert database.spec.properties.get("backup_options") == ["repo1-path=/a", "repo1-retention-full=4"], page
+    assert ("backups are off" in page, "No backups are configured" in page) == (False, False)
+    await database.details(2, pending=("archive_mode",))
+    answer(ann, backups=(BACKUP,))
+    await database.details(1, backups=BackupTimes(backup_s=BACKUP.ended_s))
+    page = text_of(await ann.http.get(path))
+    assert BACKUP.name in page
+    assert "Restart all replicas…" in page
+    assert "step 1 of 3: restarting the replica on node2. Cancel…" in await confirm(ann, "/groups/db/restart-replicas")
+    (cancel,) = re.findall(r'href="(/operations/\w+/cancel)"', (await ann.http.get("/")).text)
+    assert "because ann has cancelled it" in await confirm(ann, cancel)
+
+
+async def test_wizard_of_a_database_asks_for_its_backups(ann: Browser) -> None:
+    answers = {"template": "postgresql", "name": "db", "backup_options": "repo1-path=/a"}
+    assert 'name="backup_options"' in (await submit(ann, "/make/service", step="2", **answers)).text
+    await confirm(ann, "/make/service", step="4", **answers)
+    assert DatabaseGroup(ann.world).spec.properties["backup_options"] == ["repo1-path=/a"]
+
+
+@pytest.mark.parametrize(
+    ("done", "undo"),
+    [
+        (("/groups/web/stop",), "/groups/web/start"),
+        (("/resources/web%2Fsite/stop",), "/resources/web%2Fsite/start"),
+        (("/nodes/node2/pause", "/nodes/node2/resume"), "/nodes/node2/pause"),
+        (("/several/stop",), "/groups/web/start"),
+        (("/groups/web/maintenance",), "/groups/web/end-maintenance"),
+    ],
+)
+async def test_action_is_undone_under_changes(ann: Browser, done: tuple[str, ...], undo: str) -> None:
+    for path in done:
+        await confirm(ann, path, group="web", reason="a test")
+    page = (await ann.http.get(f"/changes/{(await ann.page('/changes')).names[0]}")).text
+    assert f'href="{undo}" data-dialog>Take it back' in page.partition("<main")[2]
+
+
+async def test_search_proposes_only_what_was_asked_for(ann: Browser) -> None:
+    await make_resource(ann.world, "ip", type="ip_address", properties={"address": "192.0.2.96", "prefix_length": 24})
+
+    async def search(text: str) -> str:
+        return text_of(await ann.http.get("/find", params={"q": text}, follow_redirects=True))
+
+    assert "--to node9" in (page := await search("move web to node9"))
+    assert ("There is no node" in page, "moves to node2" in page) == (True, False), page
+    assert "Found: drain web node2" in await search("drain web node2")
+    assert "web group" in await search("192.0.2.96")
+
+
+async def test_service_that_has_never_served_has_no_uptime_and_its_correction_starts_it(ann: Browser) -> None:
+    world, group = ann.world, ann.world.group_id("web")
+    status, now_s = world.view.facts[1, group].record, world.now_s
+    failed = ResourceStatus(
+        state="failed", exhausted=True, failed_at_s=now_s - 5, retry_at_s=now_s + 900, is_crash_looping=True
+    )
+    await world.put(
+        (keys.group_status_key(1, group), replace(status, resources=dict.fromkeys(status.resources, failed))),
+        (keys.AVAILABILITY + group, GroupAvailability(first_s=now_s - 20)),
+    )
+    assert "Uptime 0.00 %" in text_of(await ann.http.get("/groups/web"))
+    corrected = await submit(ann, "/resources/site/change", do="look", **{"set:command_line": "/bin/sleep 1"})
+    assert "web comes online" in text_of(corrected)

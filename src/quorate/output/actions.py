@@ -189,6 +189,14 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
         override="--ignore-locked",
     ),
     ("groups", "restart-replica"): _on_replica("restart", "The primary keeps running.", api.RESTART_REPLICA),
+    ("groups", "restart-replicas"): Action(
+        "Restart all replicas of {}",
+        lambda name, _: api.RESTART_REPLICAS(name),
+        "Then all nodes use the settings that needed a restart. Only the switchover at the end interrupts writers.",
+        command="restart",
+        waits=False,
+        noun="replica",
+    ),
     ("groups", "rebuild-replica"): _on_replica(
         "rebuild",
         "A new copy replaces the data on this node. Until then, the group cannot fail over to it.",
@@ -237,6 +245,7 @@ ACTIONS: Final[Mapping[tuple[ObjectKind, str], Action]] = {
         ),
         options=lambda form: ("--failback", form["failback"]) if form.get("failback", "policy") != "policy" else (),
         waits=False,
+        opposite="pause",
     ),
     ("nodes", "maintenance"): _maintenance("this node", api.SET_NODE_MAINTENANCE),
     ("nodes", "end-maintenance"): _end_of_maintenance("this node", api.SET_NODE_MAINTENANCE),

@@ -5,7 +5,8 @@ The cluster still decides: a dialog shows a refusal that depends on other object
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import datetime as dt
+from collections.abc import Iterable, Mapping
 from typing import Final, assert_never
 
 from quorate.model.resources.units import SYSTEMD_TYPE_PREFIX
@@ -22,7 +23,7 @@ def possible_actions(found: ObjectView, summary: ClusterSummary) -> dict[str, st
     """Return the menu label of each action that the user can run on an object, by verb."""
     (kind, possible), role = _kind_and_verbs(found), summary.me.role
     if not isinstance(found, NodeView) and _is_in_maintenance(found, summary):
-        possible = {**possible, "restart": False, "fail": False, "move": False}
+        possible = {**possible, "restart": False, "restart-replicas": False, "fail": False, "move": False}
     if kind == "nodes" and (stranded := summary.stranded_action) and stranded[0] == found.name:
         possible = {**possible, stranded[1]: True}
     return {
@@ -38,6 +39,26 @@ def find_object(status: ClusterStatus, kind: ObjectKind, name: str) -> ObjectVie
         return next((one for group in status.groups for one in group.resources if one.full_name == name), None)
     objects: tuple[GroupView | NodeView, ...] = status.groups if kind == "groups" else status.nodes
     return next((one for one in objects if one.name == name), None)
+
+
+def replaced_maintenance(
+    summary: ClusterSummary, verb: str, kind: ObjectKind = "groups", names: Iterable[str] = ()
+) -> str:
+    """Describe the maintenance that an action on these objects, or else on the cluster, would replace or end.
+
+    The text is empty for other actions. A dialog that sees it change must not write without a new consent.
+    """
+    if verb not in {"maintenance", "end-maintenance"}:
+        return ""
+    whole = [one.what for one in summary.status.problems if one.code == "cluster_in_maintenance" and not names]
+    found = filter(None, (find_object(summary.status, kind, name) for name in names))
+    ends = [(one.name, end_s) for one in found if (end_s := one.maintenance_until_s) is not None]
+
+    def until(end_s: float) -> str:
+        return f"{dt.datetime.fromtimestamp(end_s, summary.clock.now.tzinfo):%Y-%m-%d %H:%M:%S}"
+
+    texts = (f"{name}: until {until(end_s) if end_s else 'somebody ends it'}" for name, end_s in ends)
+    return "; ".join((*whole, *texts)) or "none"
 
 
 def _is_in_maintenance(found: GroupView | ResourceView, summary: ClusterSummary) -> bool:
@@ -64,11 +85,14 @@ def _kind_and_verbs(found: ObjectView) -> tuple[ObjectKind, Mapping[str, bool]]:
 
 def _group_verbs(group: GroupView) -> dict[str, bool]:
     is_single = group.instances is None
+    roles = {one.role for one in group.replication.replicas} if group.replication else set()
+    has_standby = {"primary", "complete"} <= roles and roles.isdisjoint({"incomplete", "diverged", "stalled"})
     return {
         "move": is_single and bool(group.owner) and not group.can_cancel_move,
         "start": group.desired_state == "offline" or group.state not in {"online", "starting"},
         "stop": group.desired_state == "online",
         "restart": is_single and any(one.state == "online" for one in group.resources),
+        "restart-replicas": has_standby and group.state == "online" and not group.can_cancel_move,
         "cancel-move": group.can_cancel_move,
         "destroy": True,
     }

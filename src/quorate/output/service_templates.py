@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
+from quorate.model.common_properties.parsing import split_list
 from quorate.model.problems import Problem, error, quote_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE, drbd_device_path
@@ -115,6 +116,12 @@ _INSTANCES: Final = TemplateField(
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
     is_optional=True,
     option="--instances",
+)
+BACKUPS_FIELD: Final = TemplateField(
+    "backup_options",
+    "Backups",
+    "options of pgBackRest for a repository that all nodes reach, such as repo1-path=/mnt/backup/db; empty: no backups",
+    is_optional=True,
 )
 _DISK: Final = (
     TemplateField(
@@ -309,6 +316,11 @@ def _smb_share(answers: FormValues) -> tuple[NewResource, ...]:
     return _share(answers, "samba_share", {"share_name": name, "users": [user] if user else []})
 
 
+def backup_options(answers: FormValues) -> list[str]:
+    """Return the options in the field for the backups of a database."""
+    return [one.strip() for one in split_list(answers.get(BACKUPS_FIELD.name, "")) if one.strip()]
+
+
 def _redis(answers: FormValues) -> tuple[NewResource, ...]:
     return _server(answers, "redis", _pick(answers, "password"))
 
@@ -439,8 +451,8 @@ _SERVICES: Final = (
         "postgresql",
         "PostgreSQL",
         "A new database with a replica on every node. It needs no shared disk.",
-        (_NAME, _ADDRESS),
-        lambda answers: _server(answers, "postgresql", {}),
+        (_NAME, _ADDRESS, BACKUPS_FIELD),
+        lambda answers: _server(answers, "postgresql", {"backup_options": [*backup_options(answers)]}),
     ),
     ServiceTemplate(
         "redis",

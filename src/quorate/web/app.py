@@ -37,7 +37,7 @@ from quorate.schema.support import ResourceLog
 from quorate.web.change_pages import ChangePages
 from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, response_or_none
 from quorate.web.database_pages import DatabasePages
-from quorate.web.dialogs import WAIT_BEFORE_REDIRECT_S, DialogHandler
+from quorate.web.dialogs import REVISION_FIELD, WAIT_BEFORE_REDIRECT_S, DialogHandler
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
 from quorate.web.pages.dialog import undo_path
@@ -60,7 +60,7 @@ from quorate.web.setup_pages import SetupPages
 from quorate.web.sign_in_pages import SignInPages, session_token
 from quorate.web.status_cache import StatusCache
 from quorate.web.upkeep_pages import UpkeepPages
-from quorate.web.view_cache import ViewCache
+from quorate.web.view_cache import ViewCache, store_version
 from quorate.web.wizards import WizardPages
 
 Page = Callable[[Request, str], Awaitable[Response]]
@@ -100,11 +100,13 @@ class Console:
         health, setup = self._health, self._setup
         return Starlette(
             routes=[
+                Mount("/static", static),
                 Route("/", self._page(self._overview)),
                 Route("/groups", self._page(self._groups)),
                 Route("/groups/{name}", self._page(self._group)),
                 Route("/groups/{name}/check", self._page(health.check_readiness, changes=True), methods=["POST"]),
                 *self._form("/groups/{name}/backups", self._databases.backups),
+                *self._dialog("/groups/{name}/set-up-backups", self._databases.set_up_backups),
                 *self._dialog("/groups/{name}/use-restored-data", self._databases.use_restored_data),
                 Route("/readiness", self._page(self._upkeep.readiness)),
                 *self._form("/validation", self._upkeep.validation),
@@ -159,6 +161,7 @@ class Console:
                 *self._dialog("/make/quorum/{choice}", changing.quorum_wizard),
                 *self._dialog("/sessions/{id}/end", changing.end_session),
                 *self._dialog("/tokens/{id}/revoke", changing.revoke_token),
+                *self._dialog("/operations/{id}/cancel", changing.cancel_operation),
                 *self._dialog("/several/{verb}", changing.run_bulk_action),
                 *self._dialog("/groups/{group}/add", changing.add_resource),
                 *self._dialog("/resources/{name}/change", changing.change_resource),
@@ -167,7 +170,6 @@ class Console:
                 Route("/sign-in", self._sign_in_pages.show, methods=["GET"]),
                 Route("/sign-in", self._sign_in_pages.sign_in, methods=["POST"]),
                 Route("/sign-out", self._page(self._sign_in_pages.sign_out, changes=True), methods=["POST"]),
-                Mount("/static", static),
             ],
             middleware=[Middleware(SecurityHeadersMiddleware), Middleware(BodyLimitMiddleware)],
         )
@@ -183,7 +185,11 @@ class Console:
             return await handler(request, session, dict(request.query_params) | {"do": "look"})
 
         async def use(request: Request, session: str) -> Response:
-            return await handler(request, session, await read_form(request))
+            form = await read_form(request)
+            if form.get("do") == "it":  # before the handler reads the values on which it bases the change
+                _, revision = store_version(await self._daemon.read(session, api.WHO_AM_I()))
+                form[REVISION_FIELD] = str(revision)
+            return await handler(request, session, form)
 
         return (
             Route(path, self._page(show), methods=["GET"]),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shlex
+from functools import partial
 from typing import Final
 from urllib.parse import quote
 
@@ -13,10 +14,10 @@ from starlette.responses import RedirectResponse, Response
 
 from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem, error
+from quorate.output.possible_actions import replaced_maintenance
 from quorate.schema import api
 from quorate.schema.api_operation import ApiOperation, NoInput
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.configuration import ConfigurationRequest
 from quorate.schema.incidents import NewIncidentNote
 from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypeView
@@ -25,9 +26,9 @@ from quorate.web.dialogs import DialogHandler
 from quorate.web.pages.access import device_dialog, password_dialog
 from quorate.web.pages.alerts import change_receiver_dialog, new_receiver_dialog
 from quorate.web.pages.checks import check_dialog
+from quorate.web.pages.configuration import edited_file, editor_dialog
 from quorate.web.pages.dialog import (
     Dialog,
-    FormField,
     action_dialog,
     bulk_action_dialog,
     cluster_dialog,
@@ -36,9 +37,10 @@ from quorate.web.pages.dialog import (
     settings_dialog,
 )
 from quorate.web.pages.drills import drill_dialog
+from quorate.web.pages.edits import edit_dialog, replacing
 from quorate.web.pages.incidents import incident_page
+from quorate.web.pages.operations import operation_title
 from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
-from quorate.web.pages.settings import value_changes
 from quorate.web.renderer import Renderer
 from quorate.web.wizards import WizardPages
 
@@ -64,7 +66,7 @@ class ChangePages:
         ]
         if not known:
             return self.not_found(request)
-        dialog = settings_dialog(request.url.path, kind, name, known, form)
+        dialog = edit_dialog(partial(settings_dialog, request.url.path, kind, name, known), form)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -82,6 +84,8 @@ class ChangePages:
         dialog = bulk_action_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
             return RedirectResponse("/groups", 303)  # no group is selected
+        if state := replaced_maintenance(summary, request.path_params["verb"], "groups", form["group"].split(",")):
+            dialog = replacing(dialog, form, "Maintenance", state)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -102,7 +106,7 @@ class ChangePages:
             self.settings_of(session, "resource", name),
         )
         chosen = await self._type(session, resource.type)
-        dialog = change_resource_dialog(request.url.path, resource, chosen, common, form)
+        dialog = edit_dialog(partial(change_resource_dialog, request.url.path, resource, chosen, common), form)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def _type(self, session: str, name: str) -> TypeView | None:
@@ -123,6 +127,22 @@ class ChangePages:
         return await self._removal_dialog(
             request, session, form, "Revoke token {}", api.REVOKE_TOKEN, ("token", "revoke")
         )
+
+    async def cancel_operation(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog that cancels a deletion or a rolling restart, or cancel it."""
+        own, found = request.path_params["id"], await self._daemon.read(session, api.LIST_OPERATIONS())
+        names = (f"“{operation_title(one)}”" for one in (*found.operations, *found.ended) if one.id == own)
+        dialog = Dialog(
+            f"Cancel {next(names, 'the operation')}",
+            "",
+            api.CANCEL_OPERATION(own),
+            request.url.path,
+            "/groups",
+            shlex.join(("quorate", "cluster", "operations", "--cancel", own)),
+            "groups",
+            note="The cluster begins no further step. It does not undo the steps that it has begun.",
+        )
+        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def start_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that starts a failover drill, or start the drill."""
@@ -149,9 +169,8 @@ class ChangePages:
             self._renderer.summary(session),
             self._daemon.read(session, api.SHOW_ALERT_RECEIVER(request.path_params["id"])),
         )
-        return await self._dialogs.respond(
-            session, summary, change_receiver_dialog(request.url.path, receiver, form), form
-        )
+        dialog = edit_dialog(partial(change_receiver_dialog, request.url.path, receiver), form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that deletes an alert receiver, or delete the receiver."""
@@ -162,12 +181,15 @@ class ChangePages:
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that adds a user or changes a user's password and role, or save the user."""
-        name, role = request.path_params.get("id", ""), "viewer"
-        if name:
-            users = (await self._daemon.read(session, api.LIST_USERS())).users
-            role = next((one.role for one in users if one.name == name and one.access == "password"), role)
-        dialog = password_dialog(request.url.path, name, role, form)
-        return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
+        summary, name = await self._renderer.summary(session), request.path_params.get("id", "")
+        may_list = name or summary.me.role == "administrator"
+        users = (await self._daemon.read(session, api.LIST_USERS())).users if may_list else ()
+        roles = {one.name.casefold(): one.role for one in users if one.access == "password"}
+        if name and name.casefold() not in roles:  # a new password would undo a revocation
+            return self.not_found(request)
+        build = partial(password_dialog, request.url.path, name, roles)
+        dialog = edit_dialog(build, form) if name else build(form)
+        return await self._dialogs.respond(session, summary, dialog, form)
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that revokes a user's access, or revoke it."""
@@ -180,7 +202,8 @@ class ChangePages:
         """Show the dialog that adds or changes a fence device, or save the device."""
         summary, name = await self._renderer.summary(session), request.path_params.get("id", "")
         current = await self._daemon.read(session, api.SHOW_FENCE_DEVICE(name)) if name else None
-        dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
+        build = partial(device_dialog, request.url.path, [node.name for node in summary.status.nodes], current)
+        dialog = edit_dialog(build, form) if current else build(form)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -199,7 +222,8 @@ class ChangePages:
         """Show the dialog that adds or changes a node check, or save the check."""
         name = request.path_params.get("id", "")
         current = await self._daemon.read(session, api.SHOW_CHECK(name)) if name else None
-        dialog = check_dialog(request.url.path, current, form)
+        build = partial(check_dialog, request.url.path, current)
+        dialog = edit_dialog(build, form) if current else build(form)
         return await self._dialogs.respond(session, await self._renderer.summary(session), dialog, form)
 
     async def delete_check(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -209,27 +233,15 @@ class ChangePages:
 
     async def edit_configuration(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the differences between the cluster and the text of a configuration file, or apply the file."""
-        summary, problems = await self._renderer.summary(session), tuple[Problem, ...]()
-        text = form.get("text", "").replace("\r\n", "\n")
-        text = text if "text" in form else (await self._daemon.read(session, api.EXPORT_CONFIGURATION())).text
-        body, objects = ConfigurationRequest(text=text), tuple[ObjectChange, ...]()
+        summary, present = await asyncio.gather(
+            self._renderer.summary(session), self._daemon.read(session, api.EXPORT_CONFIGURATION())
+        )
+        file, objects, problems = edited_file(form, present.text), tuple[ObjectChange, ...](), tuple[Problem, ...]()
         try:
-            objects = (await self._daemon.read(session, api.COMPARE_CONFIGURATION(body=body))).objects
+            objects = (await self._daemon.read(session, api.COMPARE_CONFIGURATION(body=file.request))).objects
         except RequestFailed as refused:
             problems = refused.problems
-        dialog = Dialog(
-            "Apply the configuration file",
-            "",
-            api.APPLY_CONFIGURATION(body=body),
-            request.url.path,
-            "/configuration",
-            "quorate apply -f cluster.yaml",
-            "settings",
-            fields=(FormField("text", "Edit the file, or paste another one", text, is_long=True, lines=22),),
-            note="Objects that the file omits stay as they are.",
-            problems=problems,
-            differences=value_changes(objects),
-        )
+        dialog = editor_dialog(request.url.path, file, objects, problems)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def run_cluster_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -238,6 +250,8 @@ class ChangePages:
         dialog = cluster_dialog(request.url.path, request.path_params["verb"], summary, form)
         if dialog is None:
             return self.not_found(request)
+        if state := replaced_maintenance(summary, request.path_params["verb"]):
+            dialog = replacing(dialog, form, "Maintenance", state)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def _removal_dialog(
@@ -284,12 +298,14 @@ class ChangePages:
         dialog = action_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
         if dialog is None:
             return self.not_found(request)
+        if state := replaced_maintenance(summary, given["verb"], given["kind"], [given["name"]]):
+            dialog = replacing(dialog, form, "Maintenance", state)
         return await self._dialogs.respond(session, summary, dialog, form)
 
     async def incident(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show an incident, or add a note to it. A rejected note stays in the form."""
         name, problems = request.path_params["id"], tuple[Problem, ...]()
-        text = form.get("text", "").replace("\r\n", "\n")
+        text = form.get("text", "")
         if form.get("do") == "it":
             try:
                 await self._daemon.change(session, api.ADD_INCIDENT_NOTE(name, body=NewIncidentNote(text=text)))

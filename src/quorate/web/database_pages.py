@@ -19,16 +19,20 @@ from starlette.responses import RedirectResponse, Response
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quote_name
-from quorate.model.resources.database_jobs import DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
+from quorate.model.resources.database_jobs import POSTGRESQL_TYPE, DatabaseJobRequest, DatabaseJobStatus, RestoreTarget
 from quorate.output.cluster_summary import ClusterSummary
+from quorate.output.service_templates import BACKUPS_FIELD, backup_options
 from quorate.runtime.tasks import start_task
 from quorate.schema import api
 from quorate.schema.groups import AdoptionRequest
-from quorate.schema.objects import GroupView
+from quorate.schema.objects import GroupView, ResourceView
+from quorate.schema.resources import ResourceChange
 from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import DialogHandler
-from quorate.web.pages.dialog import Dialog
+from quorate.web.pages.dialog import Dialog, Form, FormField
+from quorate.web.pages.edits import edit_dialog
 from quorate.web.pages.remedies import object_path
+from quorate.web.pages.settings import format_value
 from quorate.web.renderer import Renderer
 from quorate.web.security import read_form
 
@@ -38,6 +42,7 @@ PAGE_WAIT_S: Final = 2.0
 MAX_FAILED_POLLS: Final = 1200
 """Ten minutes, in which a daemon can restart, or an administrator can sign in again."""
 LIST_MAX_AGE_S: Final = 60.0
+FAILED_LIST_MAX_AGE_S: Final = 5.0
 _ACTIONS: Final[dict[str, Literal["backup", "verify", "restore"]]] = {
     "backup": "backup",
     "full": "backup",
@@ -51,6 +56,8 @@ class Job(LocalValue):
 
     node: str
     request: DatabaseJobRequest
+    basis: object
+    """The state of the group from which the job began (`_basis`)."""
     status: DatabaseJobStatus = DatabaseJobStatus()
     problems: tuple[Problem, ...] = ()
     ended_s: float = math.inf
@@ -88,8 +95,9 @@ class DatabasePages:
         self._session = session if is_allowed else self._session
         if request.method == "POST" and not (problems := await self._submit(summary, group, request)):
             return RedirectResponse(request.url.path, 303)
-        listed = self._lists.get(group.id)
-        if is_allowed and group.owner and (listed is None or time.monotonic() - listed.ended_s > LIST_MAX_AGE_S):
+        if (job := self._jobs.get(group.id)) is not None and job.problems and job.basis != _basis(group):
+            del self._jobs[group.id]  # its cause may be gone
+        if is_allowed and group.owner and _is_outdated(self._lists.get(group.id), group):
             await self._start(self._lists, group, DatabaseJobRequest(group=group.name, id="", action="list"))
         return self._renderer.show(
             "database-backups.html",
@@ -97,11 +105,37 @@ class DatabasePages:
             summary,
             "groups",
             group=group,
+            server=_server(group),
             listed=self._lists.get(group.id) if is_allowed else None,
             job=self._jobs.get(group.id) if is_allowed else None,
             problems=problems,
+            to_time=(await read_form(request)).get("to_time", ""),
             time_text=lambda at_s: f"{dt.datetime.fromtimestamp(at_s, summary.clock.now.tzinfo):%Y-%m-%d %H:%M:%S %Z}",
         )
+
+    async def set_up_backups(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog with the repository of a database's backups, or save it."""
+        summary, group = await self._find(request, session)
+        if (server := _server(group)) is None:
+            raise RequestFailed(404, (error("page_unknown", path=request.url.path),))
+        name = BACKUPS_FIELD.name
+
+        def build(edited: Form) -> Dialog:
+            text = edited.get(name, format_value(server.properties.get(name)))
+            change = ResourceChange(properties={name: [*backup_options({name: text})] or None})
+            return Dialog(
+                "Set up the backups of {}",
+                group.name,
+                api.CHANGE_RESOURCE(server.full_name, body=change),
+                request.url.path,
+                f"{object_path('groups', group.name)}/backups",
+                shlex.join(("quorate", "resource", "set", server.full_name, f"{name}={text}")),
+                "groups",
+                (FormField(name, "Repository", text, hint=BACKUPS_FIELD.hint, is_long=True),),
+                "Every node needs pgBackRest. The first backup begins after a rolling restart, which this page offers.",
+            )
+
+        return await self._dialogs.respond(session, summary, edit_dialog(build, form), form)
 
     async def use_restored_data(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog that gives a stopped database the data of the last restore, or apply it."""
@@ -153,7 +187,7 @@ class DatabasePages:
 
     async def _start(self, jobs: dict[str, Job], group: GroupView, request: DatabaseJobRequest) -> None:
         previous = jobs[group.id].status if jobs is self._lists and group.id in jobs else DatabaseJobStatus()
-        jobs[group.id] = Job(group.owner, replace(request, id=os.urandom(4).hex()), previous)
+        jobs[group.id] = Job(group.owner, replace(request, id=os.urandom(4).hex()), _basis(group), previous)
         task = start_task(self._poll(jobs, group.id), "database job")
         self._polling.add(task)
         task.add_done_callback(self._polling.discard)
@@ -183,3 +217,23 @@ class DatabasePages:
                 await asyncio.sleep(POLL_INTERVAL_S)
         if job.request.action == "backup" and not job.problems:
             self._lists[group] = job
+        elif job.request.action == "list" and job.problems:  # an open page then tries again
+            await asyncio.sleep(FAILED_LIST_MAX_AGE_S)
+            self._changed()
+
+
+def _server(group: GroupView) -> ResourceView | None:
+    return next((one for one in group.resources if one.type == POSTGRESQL_TYPE), None)
+
+
+def _basis(group: GroupView) -> object:
+    """Return what a job's result depends on: the owner, the state, the settings, and the last backup."""
+    backups = group.replication and group.replication.backups
+    return group.owner, group.state, [one.properties for one in group.resources], backups and backups.backup_s
+
+
+def _is_outdated(listed: Job | None, group: GroupView) -> bool:
+    if listed is None or listed.is_running:
+        return listed is None
+    max_age_s = FAILED_LIST_MAX_AGE_S if listed.problems else LIST_MAX_AGE_S
+    return listed.basis != _basis(group) or time.monotonic() - listed.ended_s >= max_age_s

@@ -112,7 +112,7 @@ class HealthPages:
             )
 
         running = start_task(run(), "test")
-        self._results.follow(session, OperationResult(what, "pending", failure="this has failed"), running)
+        self._results.follow(session, OperationResult(what, "pending", failure="this has failed"), lambda: running)
         await asyncio.wait({running}, timeout=DEVICE_OR_ALERT_TEST_WAIT_S)
         return RedirectResponse(back, 303)
 

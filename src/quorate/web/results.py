@@ -1,23 +1,27 @@
-"""Flash messages that show each user the result of their last change in the console.
+"""Flash messages that show each user the results of their changes in the console.
 
-A message appears on every page until it expires.
+A message appears on every page while its change is under way, and for a minute afterwards.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
+import math
 import time
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.model.base import LocalValue, replace
+from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.problems import Problem
 from quorate.runtime.tasks import start_task
 from quorate.schema.changes import ChangeResponse
 from quorate.web.daemon_client import RequestFailed
 
 FLASH_MESSAGE_TTL_S: Final = 60.0
+MAX_FOLLOW_S: Final = 12 * 3600.0
+"""No session lasts longer."""
+MAX_FAILED_POLLS: Final = 60
+POLL_INTERVAL_S: Final = 1.0
 
 
 class OperationResult(LocalValue):
@@ -26,49 +30,75 @@ class OperationResult(LocalValue):
     what: str
     """A description of the change, such as `Move web`."""
     outcome: str
-    """`done`, `failed`, or another value if the change has not taken effect yet."""
+    """`done`, `failed`, `cancelled`, `pending`, `accepted` if nobody follows the change, or `unknown`."""
     problems: tuple[Problem, ...] = ()
     undo: str = ""
     """The path of the dialog that undoes the change, or "" if that is impossible."""
     failure: str = "the cluster tries, but this prevents it"
     """The message to show if the outcome is `failed`."""
+    operation: str = ""
+    """The id of the cluster's operation, if the change has started one."""
+    progress: str = ""
+    cancel: str = ""
+    """The path of the dialog that cancels the operation, or ""."""
+
+    @property
+    def words(self) -> str:
+        """Return the outcome as the page says it."""
+        pending = f"under way, {self.progress}" if self.progress else "under way"
+        known = {"failed": self.failure, "pending": pending, "unknown": "its result is not known"}
+        return known.get(self.outcome, self.outcome)
+
+
+class _Message(MutableState):
+    session: str
+    result: OperationResult
+    until_s: float
 
 
 class FlashMessageStore:
-    """Stores each session's flash message. Runs the callback `changed` when a pending operation finishes."""
+    """Stores each session's flash messages. Runs the callback `changed` when one changes by itself."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._results: dict[str, tuple[float, OperationResult]] = {}
+        self._messages = list[_Message]()
         self._followed = set[asyncio.Task[None]]()
 
-    def record(self, session: str, result: OperationResult) -> None:
-        """Store a session's flash message, and drop expired ones."""
+    def record(self, session: str, result: OperationResult) -> _Message:
+        """Store a flash message. It replaces the session's other messages, except those of unfinished changes."""
         now_s = time.monotonic()
-        self._results = {key: kept for key, kept in self._results.items() if kept[0] > now_s}
-        self._results[session] = (now_s + FLASH_MESSAGE_TTL_S, result)
+        message = _Message(session, result, math.inf if result.outcome == "pending" else now_s + FLASH_MESSAGE_TTL_S)
+        kept = (one for one in self._messages if one.until_s > now_s)
+        self._messages = [*(one for one in kept if one.session != session or one.until_s == math.inf), message]
+        return message
 
-    def get(self, session: str) -> OperationResult | None:
-        """Return a session's flash message, or None if there is none or it has expired."""
-        until_s, result = self._results.get(session, (0.0, None))
-        return result if until_s > time.monotonic() else None
+    def get(self, session: str) -> tuple[OperationResult, ...]:
+        """Return a session's flash messages, oldest first."""
+        return tuple(one.result for one in self._messages if one.session == session and one.until_s > time.monotonic())
 
-    def follow(self, session: str, result: OperationResult, end: Awaitable[ChangeResponse]) -> None:
-        """Store a pending operation's flash message, and update it when the awaitable `end` completes."""
-        self.record(session, result)
-
-        async def wait() -> None:
-            with contextlib.suppress(
-                RequestFailed
-            ):  # the outcome stays unknown, so the page keeps showing it as pending
-                made = await end
-                if self.get(session) is result:
-                    self.record(session, replace(result, outcome=made.outcome, problems=made.problems))
-                    self._changed()
-
-        task = start_task(wait(), "result")
+    def follow(self, session: str, result: OperationResult, poll: Callable[[], Awaitable[ChangeResponse]]) -> None:
+        """Store the flash message of a pending change, and update it from `poll` until the change has ended."""
+        task = start_task(self._follow(self.record(session, result), poll), "result")
         self._followed.add(task)
         task.add_done_callback(self._followed.discard)
+
+    async def _follow(self, message: _Message, poll: Callable[[], Awaitable[ChangeResponse]]) -> None:
+        failures, end_s = 0, time.monotonic() + MAX_FOLLOW_S
+        while message.result.outcome == "pending":
+            try:
+                made, failures = await poll(), 0
+                outcome, problems = str(made.outcome), made.problems
+            except RequestFailed as refused:  # the daemon may restart meanwhile
+                failures += 1
+                is_final = failures > MAX_FAILED_POLLS or (refused.status < 500 and refused.status != 429)
+                outcome, problems = "unknown" if is_final else "pending", refused.problems
+            outcome = "unknown" if outcome == "pending" and time.monotonic() > end_s else outcome
+            if (now := replace(message.result, outcome=outcome, problems=problems)) != message.result:
+                message.result = now
+                self._changed()
+            if outcome == "pending":
+                await asyncio.sleep(POLL_INTERVAL_S)
+        message.until_s = time.monotonic() + FLASH_MESSAGE_TTL_S
 
     def close(self) -> None:
         """Cancel the tasks that wait for pending operations."""

@@ -43,7 +43,8 @@ async def read_form(request: Request) -> dict[str, str]:
     """Return the fields of a form. Multiple values of one field are joined with commas."""
     form = dict[str, str]()
     for name, value in parse_qsl((await request.body()).decode("utf-8", "replace"), keep_blank_values=True):
-        form[name] = f"{form[name]},{value}" if name in form else value
+        text = value.replace("\r\n", "\n")
+        form[name] = f"{form[name]},{text}" if name in form else text
     return form
 
 

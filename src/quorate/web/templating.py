@@ -15,8 +15,9 @@ _INVISIBLE: Final = {
 """Escapes for control and bidi characters. In a name or reason, they could hide text or reverse what follows."""
 
 
-def _escape_controls(value: object) -> object:
-    return value.translate(_INVISIBLE) if type(value) is str else value
+def escape_controls(text: str) -> str:
+    """Return a text as pages show it."""
+    return text.translate(_INVISIBLE)
 
 
 def create_environment() -> Environment:
@@ -25,7 +26,7 @@ def create_environment() -> Environment:
         loader=PackageLoader("quorate.web"),
         autoescape=True,
         undefined=StrictUndefined,
-        finalize=_escape_controls,
+        finalize=lambda value: escape_controls(value) if type(value) is str else value,
         trim_blocks=True,
         lstrip_blocks=True,
     )

@@ -33,7 +33,7 @@ from quorate.schema.previews import Preview
 from quorate.schema.resources import NewResource
 from quorate.schema.tokens import TokenRequest
 from quorate.web.daemon_client import DaemonClient, RequestFailed
-from quorate.web.dialogs import DialogHandler, PageRenderer
+from quorate.web.dialogs import SUBMISSION_FIELDS, DialogHandler, PageRenderer
 from quorate.web.pages.dialog import Dialog, FormField
 from quorate.web.pages.preflight import PreflightFindings, combine_preflight_results
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
@@ -225,5 +225,5 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
 
 
 def _hidden_fields(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
-    left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "csrf_token", "reason", *shown}
+    left_out = {"step", "shown", "exclude", "back_to", "reason", *SUBMISSION_FIELDS, *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

@@ -33,7 +33,7 @@ from quorate.output.cluster_summary import (
     checks_indicator,
     risk_indicator,
 )
-from quorate.output.possible_actions import find_object, possible_actions
+from quorate.output.possible_actions import find_object, possible_actions, replaced_maintenance
 from quorate.output.render import plain_lines
 from quorate.output.views import to_page
 from quorate.schema import api
@@ -339,7 +339,14 @@ class TopApp(App[None]):
             return
         others = tuple(node.name for node in summary.status.nodes if node.state == "up" and node.name != name)
         title = ACTIONS[kind, verb].title.replace("{}", name)
-        dialog = ChangeDialog(self._cluster, kind, name, verb, others)
+        dialog = ChangeDialog(
+            self._cluster,
+            kind,
+            name,
+            verb,
+            others,
+            lambda: replaced_maintenance(self._feed.summary() or summary, verb, kind, [name]),
+        )
         _ = self.push_screen(dialog, lambda answer: self._notify_outcome(title, answer))
 
     def _notify_outcome(self, title: str, answer: ChangeResponse | None) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import ClassVar, Final, override
 
 from textual import on
@@ -18,7 +18,7 @@ from textual.widgets.option_list import Option
 
 from quorate.cli.top.rows import STATE_ICONS
 from quorate.client import AsyncCluster, CallFailed
-from quorate.model.problems import Problem, Refused
+from quorate.model.problems import Problem, Refused, error
 from quorate.model.text.formatting import printable_text
 from quorate.output.actions import ACTIONS, ActionEffects, ObjectKind, action_effects, command_line
 from quorate.schema.changes import ChangeResponse
@@ -122,9 +122,17 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
     ]
 
     def __init__(
-        self, cluster: AsyncCluster, kind: ObjectKind, name: str, verb: str, other_nodes: tuple[str, ...]
+        self,
+        cluster: AsyncCluster,
+        kind: ObjectKind,
+        name: str,
+        verb: str,
+        other_nodes: tuple[str, ...],
+        replaced: Callable[[], str],
     ) -> None:
+        """`replaced` describes the maintenance that the action would replace now."""
         super().__init__()
+        self._replaced, self._replaced_at_first = replaced, replaced()
         self._cluster, self._kind, self._object, self._verb = cluster, kind, name, verb
         self._action = ACTIONS[kind, verb]
         self._choices = self._action.choices(other_nodes)
@@ -200,6 +208,8 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
         return {**chosen, "reason": self.query_one("#reason", Input).value.strip()}
 
     async def _send(self, form: dict[str, str], *, wait_s: float | None = None, if_preview: str = "") -> ChangeResponse:
+        if (now := self._replaced()) != self._replaced_at_first:
+            raise Refused([error("maintenance_changed", before=self._replaced_at_first, now=now)])
         request = self._action.request(self._object, form)
         change = await self._cluster.change(
             request, reason=form["reason"], dry_run=wait_s is None, wait_s=wait_s, if_preview=if_preview

@@ -55,13 +55,21 @@ _DEFAULTS: Final = NewFenceDevice(
 )
 
 
-def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
-    """Return the dialog that sets a user's password and role, or that adds a user if `name` is empty."""
-    who, role, password = name or form.get("name", "").strip(), form.get("role", role), form.get("password", "")
+def password_dialog(here: str, name: str, roles: Mapping[str, str], form: Form) -> Dialog:
+    """Return the dialog that sets a user's password and role, or that adds a user if `name` is empty.
+
+    `roles` has the role of each user with a password, by name in lower case.
+    """
+    who, password = name or form.get("name", "").strip(), form.get("password", "")
+    role = form.get("role", roles.get(name.casefold(), "viewer"))
+    sent_role = role if "role" in form or not name else ""  # without one, the user keeps the role
+    problems = () if who else (error("answer_missing", where="name"),)
+    if not name and who.casefold() in roles:
+        problems = (error("name_in_use", where="name", kind="user", name=who),)
     return Dialog(
         title="Change {}" if name else "Add a user",
         name=name,
-        request=api.SET_PASSWORD(who, body=PasswordRequest(password=password, role=role)),
+        request=api.SET_PASSWORD(who, body=PasswordRequest(password=password, role=sent_role)),
         url_path=here,
         return_path="/users",
         command=shlex.join(("quorate", "user", "password", who or "NAME", "--role", role)),
@@ -73,8 +81,8 @@ def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
                 "password", "New password" if name else "Password", password, (), "at least 12 characters", (), True
             ),
         ),
-        note="The sessions of this user end." if name else "If the name exists, it gets this password and role.",
-        problems=() if who else (error("answer_missing", where="name"),),
+        note="The sessions of this user end." if name else "",
+        problems=problems,
     )
 
 

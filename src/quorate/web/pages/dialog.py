@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
@@ -17,6 +18,7 @@ from quorate.model.text.amounts import format_amount
 from quorate.model.text.formatting import pluralize
 from quorate.output.actions import ACTIONS, OVERRIDE_FIELD, Action, ObjectKind, command_line
 from quorate.output.cluster_summary import ClusterSummary
+from quorate.output.possible_actions import ObjectView, possible_actions
 from quorate.schema import api
 from quorate.schema.api_operation import ApiRequest
 from quorate.schema.changes import BatchRequest, ChangeResponse
@@ -41,7 +43,20 @@ MOVE_BACK_ACTION: Final = "move-back"
 SETTING_FIELD_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
-_DIALOG_LINK: Final = re.compile(r'<a [^>]*?href="(?P<path>/[^"?]*)[^"]*"[^>]* data-dialog\b[^>]*>.*?</a>')
+_OPPOSITES: Final = {
+    "online": "stop",
+    "offline": "start",
+    "pause": "resume",
+    "drain": "resume",
+    "resume": "pause",
+    "begin-maintenance": "end-maintenance",
+    "end-maintenance": "maintenance",
+}
+"""The action that undoes each verb of the history."""
+_ACTION_LINK: Final = re.compile(
+    r'<a (?=[^>]*(?: data-dialog\b|href="/make/|href="/resources/[^"/]*/log"))'
+    r'[^>]*?href="(?P<path>/[^"?]*)[^>]*>.*?</a>'
+)
 
 
 class FormField(LocalValue):
@@ -63,6 +78,17 @@ class FormField(LocalValue):
     """The height of a text input."""
     section: str = ""
     """The heading under which the field appears. Consecutive fields can share one."""
+
+
+class Conflict(LocalValue):
+    """A value that both the user and somebody else have changed since the dialog opened."""
+
+    checkbox: str
+    """The name of the field with which the user overwrites the other value."""
+    label: str
+    theirs: str
+    mine: str
+    is_accepted: bool
 
 
 class Dialog(LocalValue):
@@ -101,14 +127,24 @@ class Dialog(LocalValue):
     """The node that the change powers off. The dialog previews the loss of this node."""
     undoes: tuple[ValueChanges, ...] = ()
     """For a revert dialog, the old and new values of the change that is being reverted."""
-
     differences: tuple[ValueChanges, ...] = ()
     """The values that the change sets, if the form does not show them."""
+    conflicts: tuple[Conflict, ...] = ()
+    """Nothing is written unless the user has accepted all of them."""
+    is_edit: bool = False
+    """True if the request was built from the stored configuration, and must not be applied to a newer one."""
+    locate: Callable[[Problem], Problem] = lambda problem: problem
+    """Translates the place of a problem in the request into its place in the form."""
 
     @property
     def role(self) -> str:
         """Return the name of the role that the change needs."""
         return max(self.request.operation.role, self.batch_role).name.lower()
+
+    @property
+    def has_conflict(self) -> bool:
+        """Return True if the change would overwrite another person's value without the user's consent."""
+        return not all(one.is_accepted for one in self.conflicts)
 
     @property
     def full_title(self) -> str:
@@ -117,15 +153,17 @@ class Dialog(LocalValue):
 
 
 def without_forbidden_links(page: str, role: str) -> str:
-    """Remove the links to dialogs whose change the role may not make. One place does that for all templates."""
-    return _DIALOG_LINK.sub(lambda link: link[0] if Role[role.upper()] >= _role_for(link["path"]) else "", page)
+    """Remove the links to dialogs, wizards and logs that the role may not use. This covers all templates."""
+    return _ACTION_LINK.sub(lambda link: link[0] if Role[role.upper()] >= _role_for(link["path"]) else "", page)
 
 
 def _role_for(path: str) -> Role:
     first, verb = path.split("/")[1], path.rpartition("/")[2]
     if action := next((one for key, one in ACTIONS.items() if key == (first.replace("several", "groups"), verb)), None):
         return action.role
-    if (first == "cluster" and verb != "confirm-old-cluster-off") or verb == MOVE_BACK_ACTION:
+    if (first == "cluster" and verb != "confirm-old-cluster-off") or verb == MOVE_BACK_ACTION or first == "operations":
+        return Role.OPERATOR
+    if verb == "log" and first == "resources":
         return Role.OPERATOR
     return Role.VIEWER if first in {"keys", "configuration"} else Role.ADMINISTRATOR
 
@@ -142,11 +180,9 @@ def action_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSu
 def _action_dialog(
     here: str, kind: ObjectKind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form
 ) -> Dialog:
-    nodes = tuple(
-        node.name
-        for node in summary.status.nodes
-        if node.name != name and (node.state == "up" or node.name == form.get("to"))
-    )
+    nodes = tuple(node.name for node in summary.status.nodes if node.name != name and node.state == "up")
+    # The cluster says what is wrong with a chosen node. To choose another one would be another change.
+    nodes += tuple(form[field] for field in ("to", "node") if form.get(field) and form[field] not in nodes)
     choices = action.choices(nodes)
     offered = {one.name: [value for value, _ in one.values] for one in choices}
     form = {**form, **{key: values[0] for key, values in offered.items() if form.get(key) not in values}}
@@ -349,14 +385,37 @@ def power_off_dialog(here: str, device: str, node: str) -> Dialog:
 def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
     """Return the URL path of the dialog that undoes a past change, or "" if it cannot be undone.
 
-    A group's move can be undone only if the group has not moved again and its previous node is up.
+    A group's move can be undone only if the group has not moved again and its previous node is up. Another action is
+    undone by its opposite, if that is possible now.
     """
     if past.objects:
         return f"/changes/{past.revision}/revert"
+    if opposite := _opposite_path(summary, past):
+        return opposite
     owners = {group.name: group.owner for group in summary.status.groups}
     up = {node.name for node in summary.status.nodes if node.state == "up"}
     left = [one for one in past.moved_groups if one.previous_owner in up and one.previous_owner != one.owner]
     return _move_back_path([(one.group, one.previous_owner) for one in left if owners.get(one.group) == one.owner])
+
+
+def _opposite_path(summary: ClusterSummary, past: PastChangeView) -> str:
+    status, found = summary.status, list[tuple[str, str, str]]()
+    entries = {past.what, *past.detail.split(", ")}  # VERB KIND NAME; a batch lists its changes in `detail`
+    resources = [resource for group in status.groups for resource in group.resources]
+    counts = Counter(one.name for one in resources)
+    objects: list[tuple[str, str, str, ObjectView]] = [
+        *(("group", one.name, one.name, one) for one in status.groups),
+        *(("node", one.name, one.name, one) for one in status.nodes),
+        *(("resource", one.name if counts[one.name] == 1 else one.full_name, one.full_name, one) for one in resources),
+    ]
+    for noun, recorded, name, view in objects:
+        opposites = (opposite for verb, opposite in _OPPOSITES.items() if f"{verb} {noun} {recorded}" in entries)
+        found += [(f"{noun}s", name, one) for one in opposites if one in possible_actions(view, summary)]
+    if len(found) == 1:
+        return f"/{found[0][0]}/{quote(found[0][1], safe='')}/{found[0][2]}"
+    if len({(kind, verb) for kind, _, verb in found}) == 1 and found[0][0] == "groups":
+        return f"/several/{found[0][2]}?{urlencode({'group': ','.join(name for _, name, _ in found)})}"
+    return ""
 
 
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:

@@ -320,7 +320,8 @@ def _placement_settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], 
             shown.append((words, format_value(value)))
     threshold = group.properties.get("failover_threshold")
     maximum = nodes - 1 if threshold == UINT32_MAX else threshold
-    shown.append(("Failovers", f"{group.failovers} of {maximum} within {group.properties.get('failover_period_h')} h"))
+    limit = f"{maximum} within {group.properties.get('failover_period_h')} h"
+    shown.append(("Failovers", f"{group.failovers}; after {limit}, the next ones are delayed"))
     return tuple(shown)
 
 

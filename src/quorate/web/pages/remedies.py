@@ -96,6 +96,8 @@ def _button_for_command(argv: Sequence[str]) -> Button | None:
             return view_button("nodes", name)
         case ["node", "confirm-off", "--old-cluster"]:
             return Button("Confirm that the old machines are off…", "/cluster/confirm-old-cluster-off")
+        case ["replica", "restart", name]:
+            return action_button("groups", name, "restart-replicas")
         case ["replica", "list", name]:
             return view_button("groups", name)
         case ["resource", "set", name, pair] if find_common_property(RESOURCE_PROPERTIES, pair.partition("=")[0]):

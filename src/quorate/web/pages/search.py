@@ -38,13 +38,14 @@ class SearchResult(LocalValue):
 
 
 def find_objects(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
-    """Return the objects whose names contain the text."""
+    """Return the objects whose names contain the text, and the groups with such a virtual IP."""
     names: list[tuple[ObjectKind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
     names += [("nodes", node.name) for node in status.nodes]
     names += [("networks", network.name) for network in status.networks]
     names += [("resources", resource.full_name) for group in status.groups for resource in group.resources]
     wanted = text.casefold().strip()
-    return tuple(SearchResult(kind, name) for kind, name in names if wanted in name.casefold())
+    at_address = {("groups", one.name) for one in status.groups if any(wanted in ip for ip in one.virtual_ips)}
+    return tuple(SearchResult(*one) for one in names if wanted in one[1].casefold() or one in at_address)
 
 
 def _objects_by_name(status: ClusterStatus) -> dict[str, SearchResult]:
@@ -93,7 +94,9 @@ def find_action(status: ClusterStatus, text: str) -> str:
         return ""
     verbs = [VERB_ALIASES.get((named[0].kind, act), act) for act in verbs]
     verb = next((act for act in (" ".join(verbs), verbs[0], verbs[-1]) if (named[0].kind, act) in ACTIONS), "")
-    if (verbs[0] == "drain" and len(named) > 1) or verb == "move":
-        target = next((f"?to={quote(found.name)}" for found in named[1:] if found.kind == "nodes"), "")
-        return f"{named[0].link}/{verb or 'drain'}{target}"
-    return f"{named[0].link}/{verb}" if verb else ""
+    if verb not in {"move", "drain"}:
+        return f"{named[0].link}/{verb}" if verb and len(named) == 1 else ""
+    # An unknown target goes into the dialog, too, which then says that there is no such node.
+    rest = [word for word in words if word.casefold() not in {verb, "to"} and objects.get(word.casefold()) != named[0]]
+    target = objects[rest[0].casefold()].name if rest and rest[0].casefold() in objects else "".join(rest)
+    return f"{named[0].link}/{verb}{target and f'?to={quote(target)}'}" if len(rest) < 2 else ""

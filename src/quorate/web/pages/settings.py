@@ -39,6 +39,8 @@ _SECTIONS: Final = {
     "History and logs": "history_|token_|log_",
 }
 """The section headings, each with a pattern for the prefixes of its settings. The rest go under `GENERAL_SECTION`."""
+_UNIT_SUFFIX: Final = re.compile(r"_(ms|s|min|h|days|kib|mib|bytes)$")
+_UNITS: Final = {"days": "d", "kib": "KiB", "mib": "MiB"}
 _LABELS: Final = {
     "add_evict_delay_s": "pause after an eviction",
     "anti_affinity_class_names": "runs apart from",
@@ -113,8 +115,10 @@ def setting_definition(kind: str, name: str) -> PropertyDefinition | None:
 
 def format_setting(kind: str, name: str, value: PropertyValue) -> str:
     """Format a setting's value as users type it, such as `1 h` or `never`."""
-    definition = setting_definition(kind, name)
-    return format_value(value if definition is None else format_property_value(definition, value))
+    if (definition := setting_definition(kind, name)) is not None:
+        return format_value(format_property_value(definition, value))
+    suffix = _UNIT_SUFFIX.search(override_property_name(name))  # a property of a type, whose label drops the unit
+    return format_value(value, _UNITS.get(suffix[1], suffix[1]) if suffix else "")
 
 
 def format_set_command(kind: str, name: str, texts: Mapping[str, str]) -> str:
@@ -128,9 +132,7 @@ def label(name: str) -> str:
     """Return a setting's display label. The unit suffix is dropped, because the value shows the unit."""
     if OVERRIDE_SEPARATOR in name:
         return f"{label(override_property_name(name))} on {override_node(name)}"
-    return capitalize_sentence(
-        _LABELS.get(name) or humanize_identifier(re.sub(r"_(ms|s|min|h|days|kib|mib|bytes)$", "", name))
-    )
+    return capitalize_sentence(_LABELS.get(name) or humanize_identifier(_UNIT_SUFFIX.sub("", name)))
 
 
 def section_heading(name: str) -> str:

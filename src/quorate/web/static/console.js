@@ -1,129 +1,196 @@
 // Keeps an open page current, opens dialogs in the page, and adds keys. Every page also works without this script.
 "use strict";
 
-const PAUSE_MS = 1000; // a part changes at most once a second, except for its first change
+const PAUSE_MS = 1000; // a page changes at most once a second, except for its first change
 const SILENT_MS = 3000;
 const RECONNECT_MS = 4000;
+const LOST_MS = 8000; // the stream connects again by itself, also to another node if the cluster's address has moved
 const SPEAK_MS = 10000;
 const MINUTE_MS = 60000;
-const LOST_MS = 8000; // the stream connects again by itself, also to another node if the cluster's address has moved
+const PREVIEW_TIMEOUT_MS = 30000;
+const DIALOG_TIMEOUT_MS = 130000; // the nodes may check a change for two minutes
 
-// ---------------------------------------------------------------- parts that change
+const page = document.querySelector("#page");
+const all = (root, selector) => [...root.querySelectorAll(selector)];
 
-/** Return true if somebody is using this part, so that it must not change now. */
-function isBusy(part) {
-  const selection = document.getSelection();
-  return part.contains(document.activeElement) && document.activeElement.matches("input, textarea, select")
-    || part.querySelector("details[open]") !== null
-    || (!selection.isCollapsed && part.contains(selection.anchorNode))
-    || pressed;
-}
+// ---------------------------------------------------------------- the one way in which anything changes
 
-let pressed = false;
-addEventListener("pointerdown", () => { pressed = true; });
-for (const end of ["pointerup", "pointercancel"]) addEventListener(end, () => { pressed = false; });
+const typedIn = new WeakMap(); // for the page and for its dialog: the user's input, by the id of the field
 
-/** Replace the parts of this page that differ in `fresh`. Return false if a part was busy. */
-function replaceParts(fresh) {
-  let all = true;
-  for (const part of document.querySelectorAll("[data-part]")) {
-    const now = fresh.querySelector(`[data-part="${part.dataset.part}"]`);
-    if (part.querySelector("[data-keep], dialog") !== null) continue; // what somebody types is never lost
-    if (now === null || now.innerHTML === part.innerHTML && now.className === part.className) continue;
-    if (isBusy(part)) { all = false; continue; }
-    for (const box of part.querySelectorAll("input:checked")) { // what somebody has selected stays selected
-      const same = [...now.querySelectorAll("input")].find(one => one.name === box.name && one.value === box.value);
-      if (same !== undefined) same.checked = true;
-    }
-    const rows = [...part.querySelectorAll("tr, li")].filter(row => !row.classList.contains("later-row"));
-    const before = new Map(rows.map(row => [rowName(row), row.textContent]));
-    for (const list of now.querySelectorAll("[data-list]")) holdBack(list, before);
-    const focused = part.contains(document.activeElement) ? document.activeElement.getAttribute("href") : null;
-    part.replaceWith(now);
-    if (focused !== null) now.querySelector(`a[href="${CSS.escape(focused)}"]`)?.focus({ preventScroll: true });
-    for (const row of now.querySelectorAll("tr, li")) {
-      const former = before.get(rowName(row));
-      if (former !== undefined && former !== row.textContent) row.classList.add("changed");
-    }
+/** Give each control an id that says what it is. Idiomorph then keeps the element, and with it the focus. */
+function identify(root) {
+  const counts = new Map();
+  for (const one of all(root, "a, button, input, select, textarea, details, summary")) {
+    const row = one.closest("tr, .log > li")?.querySelector("th a, a")?.getAttribute("href");
+    const value = one.matches("button, [type=checkbox], [type=radio]") ? one.value : "";
+    const key = encodeURIComponent([root.tagName, row, one.tagName, one.name, one.getAttribute("href"), value]);
+    counts.set(key, (counts.get(key) ?? 0) + 1);
+    one.id ||= `${key}-${counts.get(key)}`;
   }
-  document.title = fresh.title;
-  document.querySelector("link[rel=icon]").href = fresh.querySelector("link[rel=icon]").getAttribute("href");
-  document.body.className = fresh.body.className;
-  speak();
-  countSelected();
-  return all;
+  for (const link of all(root, "a[data-console]")) link.port = location.port; // all consoles have the same port
 }
 
-/** Hide the new rows of a long list until somebody wants them, so that they do not push the others down. */
-function holdBack(list, before) {
-  const fresh = [...list.children].filter(row => !before.has(rowName(row)));
-  if (fresh.length === 0 || fresh.length === list.children.length) return;
-  for (const row of fresh) row.classList.add("later-row");
-  const button = document.createElement("button");
-  button.type = "button";
-  button.textContent = `${fresh.length} new`;
-  button.className = "new-rows";
-  button.addEventListener("click", () => {
-    for (const row of fresh) row.classList.remove("later-row");
-    button.remove();
-  });
-  (list.closest("table") ?? list).before(button);
+const isBox = field => field.matches("[type=checkbox], [type=radio]");
+
+function isEdited(field) {
+  if (field.tagName !== "SELECT") return isBox(field) ? field.checked !== field.defaultChecked : field.value !== field.defaultValue;
+  return field.selectedIndex !== Math.max([...field.options].findIndex(option => option.defaultSelected), 0);
 }
 
-function rowName(row) {
-  const list = `${row.tagName} ${row.parentElement.className}`; // other lists of the page can have the same link
-  return `${list} ${row.querySelector("a")?.getAttribute("href") ?? row.textContent}`;
+function fill(field, value) {
+  if (field.tagName === "SELECT") for (const option of field.options) option.defaultSelected = option.value === value;
+  else if (isBox(field)) field.defaultChecked = value;
+  else field.defaultValue = value;
 }
 
-/** Ask the node, but give up after some time. A node that has lost its power does not even close its connections. */
-async function ask(url, options) {
-  const given = new AbortController(), later = setTimeout(() => given.abort(), LOST_MS);
+/** Morph `root` into `fresh`. What the user has typed, ticked or opened is copied into `fresh` first. */
+function morph(root, fresh) {
+  identify(fresh);
+  const twin = id => fresh.querySelector(`#${CSS.escape(id)}`);
+  const typed = typedIn.get(root) ?? typedIn.set(root, new Map()).get(root);
+  const isRefused = root.querySelector("#refusal[data-keep]") !== null; // then the server has put the input into the fields
+  for (const field of all(root, "input:not([type=hidden]), select, textarea")) {
+    if (!typed.has(field.id) && !isEdited(field) && !isRefused) continue;
+    typed.set(field.id, isBox(field) ? field.checked : field.value);
+    const shown = field.form?.elements[`was:${field.name}`]; // the value that the user saw before typing
+    if (shown) typed.set(shown.id, shown.value);
+  }
+  for (const [id, value] of typed) if (twin(id)) fill(twin(id), value);
+  for (const menu of all(root, "details")) twin(menu.id)?.toggleAttribute("open", menu.open);
+  for (const kept of all(root, "[data-keep]")) twin(kept.id)?.replaceWith(kept.cloneNode(true)); // the result of a form
+  Idiomorph.morph(root, [...fresh.childNodes], { morphStyle: "innerHTML", callbacks: { beforeNodeMorphed: highlight } });
+}
+
+function highlight(old, fresh) {
+  if (old.matches?.("main tr, main li") && old.textContent !== fresh.textContent) fresh.classList.add("changed");
+}
+
+/** Request a page. The timeout is needed, because a node that has lost its power does not close its connections. */
+async function load(url, body, timeoutMs = LOST_MS) {
+  const given = new AbortController(), later = setTimeout(() => given.abort(), timeoutMs);
   try {
-    return await fetch(url, { ...options, signal: given.signal });
+    const response = await fetch(url, { method: body ? "POST" : "GET", body, signal: given.signal });
+    const html = new DOMParser().parseFromString(await response.text(), "text/html");
+    const fault = html.querySelector("form.sign-in") ? "signed-out" : response.status === 404 ? "gone" : response.ok ? "" : "refused";
+    return { html, fault, url: response.url };
+  } catch {
+    return { fault: "silent" };
   } finally {
     clearTimeout(later);
   }
 }
 
-let isSignedOut = false, asked = false, wanted = false, last = 0;
-
-/** Ask for this page again, soon if it has not changed for a while. */
-async function refresh() {
-  wanted = true;
-  if (asked) return;
-  asked = true;
-  while (wanted && !document.hidden && !isLeaving) {
-    const pause = last + PAUSE_MS - Date.now();
-    if (pause > 0) await new Promise(done => setTimeout(done, pause));
-    if (isLeaving) break;
-    wanted = false;
-    last = Date.now();
-    try {
-      const changesBefore = changesEnded;
-      const answer = await ask(location.href, { headers: { accept: "text/html" } });
-      if (answer.redirected && new URL(answer.url).pathname === "/sign-in") {
-        isSignedOut = true;
-        sayOld("You are signed out.");
-        break;
-      }
-      const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
-      if (isChanging || changesEnded !== changesBefore) fresh.querySelector("[data-part=result]")?.remove(); // outdated
-      if (answer.ok && !replaceParts(fresh)) wanted = true;
-      lookAgain().catch(() => {}); // the stream says when the node answers again
-    } catch { break; } // the stream says when the node answers again
-  }
-  asked = false;
+/** Send a form with the value of `button`. Without one, ask only for its preview, which changes nothing. */
+function send(form, button, timeoutMs = DIALOG_TIMEOUT_MS) {
+  const body = new URLSearchParams(new FormData(form, button));
+  if (!button) body.set("do", "look");
+  if (Date.now() - surprisedAt < PAUSE_MS) body.set("seen", ""); // nobody has seen these consequences yet
+  return load(form.getAttribute("action"), body, timeoutMs); // a field with the name "action" hides the property
 }
 
-setInterval(() => { if (!document.hidden) refresh(); }, MINUTE_MS); // "5 minutes ago" must go on, too
+let isRefreshing = false, isWanted = false, refreshedAt = 0, retry = 0;
+
+/** Bring the page and its dialog up to date, soon if they have not changed for a while. */
+async function refresh() {
+  isWanted = true;
+  if (isRefreshing) return;
+  isRefreshing = true;
+  clearTimeout(retry);
+  while (isWanted && !document.hidden && page.isConnected) {
+    const pause = refreshedAt + PAUSE_MS - Date.now();
+    if (pause > 0) await new Promise(done => setTimeout(done, pause));
+    isWanted = false;
+    refreshedAt = Date.now();
+    if (!isLeaving) await refreshPage();
+    preview(document.querySelector("body > dialog form"));
+  }
+  isRefreshing = false;
+}
+
+async function refreshPage() {
+  const form = page.querySelector("form[data-preview]"); // only the form can ask for the page that it has led to
+  if (form !== null) return preview(form);
+  showPage(await load(location.href));
+}
+
+function showPage({ html, fault }) {
+  if (fault) return showOutdated(fault, html);
+  morph(page, html.querySelector("#page"));
+  document.title = html.title;
+  document.querySelector("link[rel=icon]").href = html.querySelector("link[rel=icon]").getAttribute("href");
+  document.body.className = html.body.className;
+  heardAt = Date.now();
+  outdated = "";
+  countSelected();
+  speak();
+  if (page.querySelector("[data-unanswered]")) refreshLater(); // a busy node can answer later
+}
+
+function refreshLater() {
+  clearTimeout(retry);
+  retry = setTimeout(refresh, SILENT_MS);
+}
+
+setInterval(refresh, MINUTE_MS); // "5 minutes ago" must go on, too
+
+// ---------------------------------------------------------------- a page that is not current
+
+let outdated = "";
+
+/** Turn the page gray, and say why. The next refresh that succeeds ends this. */
+function showOutdated(fault, html) {
+  outdated = fault;
+  document.body.classList.add("old");
+  showNotice(document.body, fault, html);
+  for (const sign of all(page, "use[href='#m-on']")) sign.setAttribute("href", "#m-old");
+  for (const answer of all(page, "[data-then]")) answer.textContent = answer.dataset.then;
+  sayOld("Not current");
+}
+
+function showNotice(root, fault, html) {
+  root.classList.add("outdated");
+  for (const notice of all(root, "[data-outdated]")) notice.hidden = notice.dataset.outdated !== fault;
+  for (const cause of all(root, "[data-cause]")) cause.textContent = html?.querySelector("h2")?.textContent ?? "";
+  for (const link of all(root, "[data-sign-in]")) link.search = new URLSearchParams({ back: location.pathname + location.search });
+  if (fault === "silent" || fault === "refused") refreshLater();
+}
+
+function sayOld(words) {
+  const fresh = document.querySelector(".fresh");
+  if (fresh !== null) { fresh.textContent = words; fresh.classList.add("late"); }
+}
+
+let stream = null, heardAt = Date.now(), listenedAt = 0, shownAt = 0;
+
+function listen() {
+  stream?.close();
+  stream = document.hidden || !page.isConnected ? null : new EventSource("/live");
+  listenedAt = Date.now();
+  for (const kind of ["open", "changed", "alive"]) {
+    stream?.addEventListener(kind, () => {
+      if (kind !== "alive" || Date.now() - heardAt > SILENT_MS) refresh();
+      heardAt = Date.now();
+    });
+  }
+  stream?.addEventListener("error", event => { if (event.target.readyState === EventSource.CLOSED) refresh(); });
+}
+
+function checkStream() {
+  if (document.hidden || outdated === "signed-out") return;
+  const silence = Date.now() - heardAt;
+  if (Math.min(silence, Date.now() - listenedAt) > RECONNECT_MS) listen(); // a new connection may reach another node
+  if (Math.min(silence, Date.now() - shownAt) > LOST_MS && !outdated) showOutdated("silent");
+  if (silence > SILENT_MS && !outdated) sayOld(`This page is ${Math.round(silence / 1000)} s old.`);
+}
+
+setInterval(checkStream, 1000);
+addEventListener("unhandledrejection", () => showOutdated("refused")); // a refresh that has crashed is not live
+document.addEventListener("visibilitychange", () => { shownAt = Date.now(); listen(); checkStream(); });
 
 // ---------------------------------------------------------------- for those who hear the page
 
+const summary = () => all(document, ".vital a, .answer").map(one => one.textContent.trim()).join("; ");
 let said = summary(), speakLater = 0, spokeAt = 0;
-
-function summary() {
-  return [...document.querySelectorAll(".vital a, .answer")].map(one => one.textContent.trim()).join("; ");
-}
 
 /** Tell a screen reader the new answers, at most every ten seconds. */
 function speak() {
@@ -133,264 +200,142 @@ function speak() {
   speakLater = setTimeout(() => { said = now; spokeAt = Date.now(); place.textContent = now; }, Math.max(spokeAt + SPEAK_MS - Date.now(), 0));
 }
 
-// ---------------------------------------------------------------- the stream
+// ---------------------------------------------------------------- dialogs and forms
 
-let stream = null, heard = Date.now(), began = 0;
-
-function listen() {
-  if (document.hidden || stream !== null || !document.querySelector("[data-part]")) return;
-  stream = new EventSource("/live");
-  began = Date.now();
-  stream.addEventListener("alive", () => { heard = Date.now(); });
-  stream.addEventListener("changed", () => { heard = Date.now(); refresh(); });
-  stream.addEventListener("error", () => {
-    if (stream?.readyState !== EventSource.CLOSED) return; // it connects again by itself
-    stream = null; // the node has refused it: the session has ended, or the node cannot answer yet
-    refresh().then(() => { if (!isSignedOut) setTimeout(listen, LOST_MS); });
-  });
-  stream.addEventListener("open", () => { heard = Date.now(); refresh(); });
-}
-
-document.addEventListener("visibilitychange", () => {
-  if (document.hidden) { stream?.close(); stream = null; } else { heard = Date.now(); listen(); }
-});
-// The consoles of all nodes have the same port.
-for (const link of document.querySelectorAll("a[data-console]")) link.port = location.port;
-
-setInterval(() => {
-  const silence = document.querySelector("#silent");
-  if (silence !== null) {
-    silence.hidden = document.hidden || isSignedOut || Date.now() - heard < LOST_MS;
-    if (!silence.hidden) showOld();
-  }
-  if (stream !== null && Date.now() - Math.max(heard, began) > RECONNECT_MS) { // a new connection may reach another node
-    stream.close();
-    stream = null;
-    listen();
-  }
-  if (stream !== null && Date.now() - heard > SILENT_MS) sayOld(`This page is ${Math.round((Date.now() - heard) / 1000)} s old.`);
-}, 1000);
-
-/** Show that nobody knows the present state. The next answer of a node ends this. */
-function showOld() {
-  document.body.classList.add("old");
-  for (const sign of document.querySelectorAll("use[href='#m-on']")) sign.setAttribute("href", "#m-old");
-  for (const answer of document.querySelectorAll("[data-then]")) answer.textContent = answer.dataset.then;
-}
-
-function sayOld(words) {
-  const fresh = document.querySelector(".fresh");
-  if (fresh !== null) { fresh.textContent = words; fresh.classList.add("late"); }
-}
-
-// ---------------------------------------------------------------- dialogs
-
-let asking = 0, isChanging = false, changesEnded = 0;
-let before = ""; // the result of the last change, which stays if the next one is refused
+let previewLater = 0, surprisedAt = 0, isSending = false;
 let isLeaving = false; // the object of this page is being deleted, so the page must not ask for it again
+const NEW = " (new)";
+const consequences = root => all(root, "#follows tbody tr, #follows dd");
 
-/** Return where a form is sent. A field with the name "action" hides the property of that name. */
-function addressOf(form) {
-  return new URL(form.getAttribute("action"), location.href).href;
+/** Show the consequences of a form again. One request runs at a time, so that a slow one is not overtaken forever. */
+async function preview(form) {
+  if (form === null) return;
+  form.isStale = true;
+  if (form.isPreviewing) return;
+  form.isPreviewing = true;
+  while (form.isStale && form.isConnected && !isSending) {
+    form.isStale = false;
+    const edits = form.edits, response = await send(form, null, PREVIEW_TIMEOUT_MS);
+    if (edits !== form.edits || !form.isConnected) continue;
+    if (!response.fault && form.previewedEdits === edits) markNew(form, response.html);
+    form.previewedEdits = edits;
+    showForm(form, response);
+  }
+  form.isPreviewing = false;
 }
 
-/** Open the dialog of an act in this page, or show what has become of the act. */
-async function openDialog(url, body, former = null) {
-  const number = ++asking;
-  const answer = await fetch(url, { method: body ? "POST" : "GET", body });
-  if (number !== asking) return; // somebody has asked for something else meanwhile
-  const page = new DOMParser().parseFromString(await answer.text(), "text/html");
-  if (page.querySelector("form.sign-in") !== null) { // the session has ended, and the page keeps the text
-    if (body) document.body.replaceWith(page.body); else location.href = url;
-    return;
+/** Mark the consequences that the cluster has added. A mark stays, because nobody knows whether it was seen. */
+function markNew(form, html) {
+  if (form.querySelector("#follows .verdict") === null) return;
+  const known = consequences(form).map(row => row.textContent);
+  for (const row of consequences(html).filter(row => !known.includes(row.textContent))) {
+    if (!known.includes(row.textContent + NEW)) surprisedAt = Date.now();
+    (row.lastElementChild ?? row).append(NEW);
   }
-  const dialog = page.querySelector("dialog");
-  if (dialog === null) { // the act is done, or refused for another reason
-    if (!answer.ok) { location.href = url; return; }
-    if (isLeaving) { location.href = former.dataset.ends; return; }
-    const result = page.querySelector("[data-part=result]");
-    if (result !== null) document.querySelector("[data-part=result]")?.replaceWith(result);
-    changesEnded++;
-    refresh();
-    return;
-  }
-  isLeaving = false;
-  const present = document.querySelector("dialog");
-  if (body?.get("do") === "look" && present === null) return; // somebody has closed the dialog meanwhile
-  if (body && present !== null && fieldNames(present) === fieldNames(dialog)) { // somebody may be typing
-    replaceLive(present, dialog);
-    return;
-  }
-  if (body) keepTyped(present ?? former, dialog, body);
-  const place = document.querySelector("[data-part=result]");
-  if (former !== null && place !== null) place.innerHTML = before;
-  if (former !== null) markNew(dialog, textsOf(former)); // the cluster has changed, so nothing was done
-  if (body && present?.closest("main")) { // a dialog that is a page of its own
-    present.replaceWith(dialog);
-    return;
-  }
-  const focused = present?.contains(document.activeElement) ? document.activeElement.name : "";
-  present?.remove();
+}
+
+function showForm(form, response) {
+  const dialog = form.closest("body > dialog"), fresh = response.html?.querySelector("dialog");
+  if (dialog === null) return showPage(response);
+  if (response.fault || !fresh) return showNotice(dialog, response.fault || "gone", response.html);
+  morph(dialog, fresh);
+  dialog.className = fresh.className;
+}
+
+async function openDialog(url) {
+  const dialog = (await load(url, null, DIALOG_TIMEOUT_MS)).html?.querySelector("dialog");
+  if (!dialog) { location.href = url; return; } // that page, or the browser, says what is wrong
+  document.querySelector("body > dialog")?.remove();
+  identify(dialog);
+  dialog.addEventListener("close", () => dialog.open || dialog.remove());
+  showModal(dialog);
+  dialog.querySelector("#use-keys")?.toggleAttribute("checked", localStorage.getItem("keys") !== "off");
+}
+
+function showModal(dialog) {
   dialog.removeAttribute("open");
   document.body.append(dialog);
   dialog.showModal();
-  if (focused) dialog.querySelector(`[name="${CSS.escape(focused)}"]`)?.focus();
-  dialog.addEventListener("close", () => dialog.remove());
-  const keys = dialog.querySelector("#use-keys");
-  if (keys !== null) keys.checked = localStorage.getItem("keys") !== "off";
 }
 
-function fieldNames(dialog) {
-  return [...dialog.querySelectorAll(".wish [name]")].map(field => field.name).join();
+/** Send a dialog. It stays open until the cluster has responded, and opens again if the change was not made. */
+async function sendDialog(form, button) {
+  const dialog = form.closest("dialog"), isModal = !page.contains(dialog), isChange = button.value === "it";
+  const path = form.getAttribute("action");
+  isSending = true;
+  isLeaving = isChange && dialog.hasAttribute("data-ends") && location.pathname === path.replace(/\/[^/]*$/, "");
+  dialog.ariaBusy = true;
+  const response = await send(form, button);
+  dialog.ariaBusy = null;
+  isSending = false;
+  if (response.fault === "signed-out") return document.body.replaceWith(response.html.body); // it keeps the text
+  if (!response.fault && response.html.querySelector("dialog") === null) { // the change was made
+    if (isLeaving || !isModal) { location.href = response.url; return; }
+    dialog.close();
+    return refresh();
+  }
+  isLeaving = false;
+  if (isModal && !dialog.open) showModal(dialog);
+  if (response.fault && isChange) form.elements.unsure.disabled = form.querySelector("#unsure").hidden = false;
+  showForm(form, response);
+  form.previewedEdits = form.edits;
+  form.querySelector("#problems").scrollIntoView({ block: "nearest" });
 }
 
-/** Replace the parts that follow what somebody types. The fields stay as they are. */
-function replaceLive(present, fresh) {
-  for (const part of present.querySelectorAll("[data-live]")) {
-    const now = fresh.querySelector(`[data-live="${CSS.escape(part.dataset.live)}"]`);
-    if (now === null || now.innerHTML === part.innerHTML) continue;
-    const focused = part.contains(document.activeElement) ? document.activeElement.value : null;
-    part.replaceWith(now);
-    if (focused !== null) now.querySelector(`button[value="${CSS.escape(focused)}"]`)?.focus();
+/** Send a form that leads to another page. If the node does not respond, the page keeps the text until it does. */
+async function submitWhenReachable(form, button) {
+  isSending = true;
+  while ((await load("/static/icon.svg")).fault === "silent") {
+    sayOld("The node does not respond. Your text is sent as soon as it does.");
+    await new Promise(done => setTimeout(done, PAUSE_MS));
+  }
+  form.isReachable = true;
+  form.requestSubmit(button);
+  form.isReachable = isSending = false;
+}
+
+function forgetLastResult(form) {
+  clearTimeout(previewLater);
+  form.edits = (form.edits ?? 0) + 1; // a preview that is under way is outdated
+  for (const kept of all(form, "[data-keep]")) kept.removeAttribute("data-keep");
+}
+
+document.addEventListener("submit", event => {
+  const form = event.target, button = event.submitter;
+  if (form.method !== "post" || form.isReachable || !page.isConnected) return;
+  event.preventDefault();
+  if (isSending) return; // a second click must not make the change twice
+  forgetLastResult(form);
+  if (form.closest("dialog") !== null && button.name !== "back_to") sendDialog(form, button);
+  else submitWhenReachable(form, button);
+});
+
+document.addEventListener("input", event => {
+  const form = event.target.closest("form[data-preview]");
+  if (form === null) return;
+  forgetLastResult(form);
+  previewLater = setTimeout(() => preview(form), 300);
+});
+
+function closeMenus(except) {
+  for (const menu of all(document, "details:is(.menu, .who)[open]")) {
+    if (menu === except) continue;
+    if (menu.contains(document.activeElement)) menu.querySelector("summary").focus();
+    menu.open = false;
   }
 }
 
-const NEW = " (new)";
-
-/** Return the consequences in a dialog, row by row. */
-function consequences(dialog) {
-  return [...dialog.querySelectorAll("[data-live=follows] tbody tr, [data-live=follows] dd")];
-}
-
-function textsOf(dialog) {
-  return consequences(dialog).map(row => row.textContent.replace(NEW, ""));
-}
-
-/** Return the consequences that have no mark. A mark stays, because nobody knows whether it was seen. */
-function knownTexts(dialog) {
-  return consequences(dialog).map(row => row.textContent).filter(text => !text.endsWith(NEW));
-}
-
-/** Mark the consequences that are not among the known ones. */
-function markNew(dialog, known) {
-  for (const row of consequences(dialog)) {
-    if (!known.includes(row.textContent)) (row.lastElementChild ?? row).append(NEW);
-  }
-}
-
-/** Work out the consequences again, because the cluster has changed while a dialog is open. */
-async function lookAgain() {
-  const dialog = document.querySelector("dialog"), form = dialog?.querySelector("form");
-  if (!form || isChanging || form.querySelector("[data-live=follows]") === null) return;
-  const number = ++asking;
-  const answer = await ask(addressOf(form), { method: "POST", body: new URLSearchParams([...new FormData(form), ["do", "look"]]) });
-  const fresh = new DOMParser().parseFromString(await answer.text(), "text/html").querySelector("dialog");
-  if (fresh === null || number !== asking || !dialog.isConnected || fieldNames(dialog) !== fieldNames(fresh)) return;
-  const former = textsOf(dialog).join("\n");
-  markNew(fresh, knownTexts(dialog));
-  replaceLive(dialog, fresh);
-  const button = dialog.querySelector("button.main");
-  if (textsOf(dialog).join("\n") === former || button.disabled) return;
-  button.disabled = true; // somebody may be pressing it, and has not seen the new consequences
-  setTimeout(() => { button.disabled = false; }, PAUSE_MS);
-}
-
-/** Keep what somebody has typed into the former dialog while the cluster worked out the next one. */
-function keepTyped(present, next, sent) {
-  for (const field of present?.querySelectorAll("input:not([type=hidden]), textarea, select") ?? []) {
-    const same = next.querySelector(`[name="${CSS.escape(field.name)}"]`);
-    if (same !== null && field.value !== (sent.get(field.name) ?? "")) same.value = field.value;
-  }
-}
+document.addEventListener("keydown", event => { if (event.key === "Escape") closeMenus(); });
 
 document.addEventListener("click", event => {
   const link = event.target.closest("a");
+  closeMenus(link === null ? event.target.closest("details") : null);
   if (link === null || event.ctrlKey || event.metaKey || event.shiftKey) return;
-  if (link.closest("dialog") !== null && link.closest("main") === null) {
-    event.preventDefault();
-    link.closest("dialog").close();
-  } else if (link.hasAttribute("data-dialog")) {
-    event.preventDefault();
-    openDialog(link.href);
-  }
-});
-
-document.addEventListener("submit", event => {
-  const form = event.target, dialog = form.closest("dialog");
-  if (dialog === null || form.closest("main") !== null) return;
+  if (link.matches("body > dialog [data-close]")) link.closest("dialog").close();
+  else if (link.hasAttribute("data-dialog")) openDialog(link.href);
+  else return;
   event.preventDefault();
-  clearTimeout(look);
-  if (isChanging) return; // a second click must not make the change twice
-  const given = new URLSearchParams(new FormData(form, event.submitter));
-  isChanging = given.get("do") === "it";
-  if (isChanging) { // the dialog opens again if the change is refused
-    dialog.close();
-    isLeaving = dialog.hasAttribute("data-ends") && location.pathname === new URL(addressOf(form)).pathname.replace(/\/[^/]*$/, "");
-    const place = document.querySelector("[data-part=result]");
-    if (place !== null) { before = place.innerHTML; place.innerHTML = "<p>The change is under way…</p>"; }
-  }
-  openDialog(addressOf(form), given, dialog).finally(() => { isChanging = false; });
 });
-
-// A page whose node does not answer keeps what somebody has typed, and sends it as soon as a node answers.
-let hasAnswered = false, isWaiting = false;
-
-document.addEventListener("submit", async event => {
-  const form = event.target, submitter = event.submitter;
-  if (form.method !== "post" || (form.closest("dialog") !== null && form.closest("main") === null) || hasAnswered) return;
-  event.preventDefault();
-  if (isWaiting) return; // a second click must not send the text twice
-  isWaiting = true;
-  for (;;) {
-    try {
-      await ask("/static/icon.svg", { cache: "no-store" });
-      break;
-    } catch {
-      sayOld("The node does not respond. Your text is sent as soon as it does.");
-      await new Promise(done => setTimeout(done, PAUSE_MS));
-    }
-  }
-  hasAnswered = true;
-  form.requestSubmit(submitter);
-  hasAnswered = isWaiting = false;
-});
-
-let checks = 0, checkLater = 0, repeats = 0;
-
-/** Check the answers of an assistant while somebody types them. Nodes can take a second to answer. */
-async function checkAnswers(form) {
-  const number = ++checks;
-  const answer = await fetch(addressOf(form), { method: "POST", body: new URLSearchParams(new FormData(form)) });
-  const fresh = new DOMParser().parseFromString(await answer.text(), "text/html");
-  if (!answer.ok || number !== checks) return; // somebody has typed more meanwhile
-  replaceLive(form, fresh);
-  if (form.querySelector("[data-live=silent] p") !== null && ++repeats <= 3) { // a busy node can answer later
-    checkLater = setTimeout(() => checkAnswers(form), SILENT_MS);
-  }
-}
-
-const assistant = document.querySelector("form[data-keep]");
-if (assistant?.querySelector("[data-live=silent] p")) checkLater = setTimeout(() => checkAnswers(assistant), SILENT_MS);
-
-document.addEventListener("input", event => {
-  const form = event.target.closest("form[data-keep]");
-  if (form === null) return;
-  clearTimeout(checkLater);
-  repeats = 0;
-  checkLater = setTimeout(() => checkAnswers(form), 300);
-});
-
-let look = 0;
-
-// The consequences follow what somebody types.
-for (const kind of ["change", "input"]) {
-  document.addEventListener(kind, event => {
-    const form = event.target.closest("dialog form");
-    if (form === null) return;
-    clearTimeout(look);
-    look = setTimeout(() => isChanging || openDialog(addressOf(form), new URLSearchParams([...new FormData(form), ["do", "look"]])), 300);
-  });
-}
 
 // ---------------------------------------------------------------- several groups
 
@@ -428,7 +373,7 @@ let going = false;
 
 /** Go to the next or the former row of the page, and return true if there is one. */
 function goToRow(step) {
-  const rows = [...document.querySelectorAll("main tbody th[scope=row] a")].filter(link => link.offsetParent !== null);
+  const rows = [...document.querySelectorAll("main tbody th[scope=row] a, main .log a")].filter(link => link.offsetParent !== null);
   const present = rows.indexOf(document.activeElement);
   rows[present < 0 ? 0 : Math.min(Math.max(present + step, 0), rows.length - 1)]?.focus();
 }
@@ -462,4 +407,5 @@ document.addEventListener("change", event => {
   if (event.target.id === "use-keys") localStorage.setItem("keys", event.target.checked ? "on" : "off");
 });
 
+identify(page);
 listen();
