@@ -102,6 +102,7 @@ TOGETHER = (
     (
         "test_loopback_cluster",
         "test_health_checks",
+        "test_slow_deletion",
         "test_pausing_and_returning",
         "test_witness",
         "test_light_witness_in_a_bucket",

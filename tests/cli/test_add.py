@@ -44,6 +44,7 @@ ANSWERS = {
     "password": "nobody guesses this",
     "users": "ann=nobody guesses this",
     "start": "no",
+    "backup_options": "repo1-path=/mnt/backup",
 }
 
 

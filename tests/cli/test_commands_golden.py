@@ -279,7 +279,7 @@ def test_group_destroy_deletes_nothing_until_the_group_is_offline(line: CommandL
     line.run("group", "start", "web")
     line.do(line.world.report_desired_states("web"))
     assert "add --yes" in line.run("group", "delete", "--stop", "web", status=2)
-    assert "so it was not deleted" in line.run(
+    assert "the cluster deletes it as soon as it is offline" in line.run(
         "group", "delete", "--stop", "web", "--yes", "--timeout", "0.1", status=3
     )
     assert not line.world.view.intent(line.world.group_id("web")).persistent_state, "it is there, and goes offline"

@@ -21,11 +21,13 @@ from quorate.core.placement.readiness import unready_reason
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import fault_domains, nodes_in_domain
 from quorate.core.view.reasons import describe_assignment_cause, format_reason, node_name
-from quorate.model.base import replace
+from quorate.model import keys
+from quorate.model.base import encode, replace
 from quorate.model.cluster.fault_domains import FAULT_DOMAIN_KINDS
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_WITNESS_STORAGE_KINDS, QUORUM_RESOURCE_VOTER_ID
 from quorate.model.resources.clones import strip_instance_suffix
+from quorate.model.resources.probation import settings_digest
 from quorate.model.resources.workload import Reason, should_group_be_online
 from quorate.schema.objects import Freshness, ReasonView
 from quorate.schema.previews import (
@@ -48,8 +50,25 @@ def preview_change(context: ReadContext, changed_view: ClusterView, of: str, *, 
         decision_time_now(context),
         cache_freshness(context),
     )
+    changed_view.apply_writes(tuple(_failed_with_previous_settings(current, changed_view)))
     found = predict(current, changed_view, decision_time)
     return replace(_preview_with_names(current, changed_view, found, seen, of), has_changes=has_changes)
+
+
+def _failed_with_previous_settings(current: ClusterView, changed: ClusterView) -> Iterator[tuple[str, bytes]]:
+    """Yield the statuses of groups whose failed resources get new settings, with the settings that have failed.
+
+    An owner remembers these, and therefore retries at once. Its stored status does not have them.
+    """
+    for (node, group), known in current.facts.items():
+        failed = {
+            own: replace(status, started_with=settings_digest(current.resources[own].record))
+            for own, status in known.record.resources.items()
+            if status.retry_at_s and own in current.resources and changed.resources.get(own) != current.resources[own]
+        }
+        if failed and (node, group) in changed.facts:
+            status = replace(known.record, resources=known.record.resources | failed)
+            yield keys.group_status_key(node, group), encode(status)
 
 
 def preview_node_loss(context: ReadContext, names: str) -> Preview:

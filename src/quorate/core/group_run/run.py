@@ -170,6 +170,7 @@ class GroupController:
         paused = paused or in_maintenance
         for run in self.resources.values():
             run.record_durations(now)
+            run.record_run_length(now)
         self._apply_assignment(assignment, members, intent, unknown)
         for resource, spec in members.items():
             run = self.resources[resource]
@@ -191,6 +192,7 @@ class GroupController:
         )
         for run in self.resources.values():
             due += [at for at in (run.check_counts_at, run.check_is_current_at) if now < at < math.inf]
+            due += [run.serves_from] if run.is_crash_looping and run.serves_from is not None else []
         for resource, spec in members.items():
             run = self.resources[resource]
             if run.known and run.state == "unable_to_stop":

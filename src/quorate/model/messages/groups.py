@@ -174,9 +174,26 @@ PROBLEMS: Final[Messages] = {
         "--wait",
     ),
     "restart_unfinished": Message(
-        "the {step:STEP} continues in the cluster, but no further step of the restart of group {group} will begin",
-        cause="The command was interrupted, or it timed out. The command starts each step, not the cluster.",
-        remedy="{steps:when this step has ended, run the commands for the remaining steps}",
+        "the cluster continues the rolling restart of group {group}, at {step:STEP}",
+        cause="The command was interrupted, or it timed out. The cluster carries out the remaining steps.",
+        remedy="see the progress: quorate cluster operations; to begin no further step: quorate cluster operations "
+        "--cancel {id}",
+    ),
+    "replicas_would_restart": Message(
+        "the replicas on {nodes} would restart, one after the other; then the primary would move",
+        cause="The dry run of a rolling restart shows only the effects of its last step.",
+        remedy="expect a short interruption of writers at the switchover",
+    ),
+    "procedure_under_way": Message(
+        "the cluster is already deleting group {group}, or restarting its replicas",
+        cause="A group can have only one such operation at a time.",
+        remedy="see its progress: quorate cluster operations; to cancel it: quorate cluster operations --cancel {id}",
+        status=409,
+    ),
+    "procedure_cancelled": Message(
+        "the {what} of group {group} has ended early, because {why}",
+        cause="The cluster begins no further step. It does not undo the steps that it has made.",
+        remedy="look at the group, and repeat the command if you still want it: quorate explain group {group!q}",
     ),
     "replica_request_continues": Message(
         "the cluster continues with the replica on {node!n}; now it is {state}",

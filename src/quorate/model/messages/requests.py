@@ -169,11 +169,10 @@ PROBLEMS: Final[Messages] = {
         remedy="see the reasons: quorate explain group {group!q}",
     ),
     "group_not_deleted": Message(
-        "group {group} is not offline yet, so it was not deleted",
-        cause="The command takes the group offline before it deletes the group. The group did not stop in time, "
-        "and continues to stop.",
-        remedy="wait until the group is offline, then run: quorate group delete --stop {group!q} --yes. If it does "
-        "not stop: quorate explain group {group!q}",
+        "group {group} is still stopping; the cluster deletes it as soon as it is offline",
+        cause="The command was interrupted, or it timed out. The cluster finishes the deletion.",
+        remedy="if it does not stop, see why: quorate explain group {group!q}; to keep the group: quorate cluster "
+        "operations --cancel {id}",
     ),
     "group_not_moved": Message(
         "group {group} did not move; it runs on {node!n}",
@@ -358,6 +357,17 @@ PROBLEMS: Final[Messages] = {
         "no node may run the service",
         cause="All nodes were excluded in the assistant of the console.",
         remedy="let at least one node run it",
+    ),
+    "configuration_changed": Message(
+        "nothing was changed, because the configuration has changed since revision {revision}",
+        cause="The request has `if_revision`, and somebody else has changed the configuration after that revision.",
+        remedy="read the configuration again, and repeat the change",
+        status=409,
+    ),
+    "maintenance_changed": Message(
+        "somebody else has changed the maintenance meanwhile, from `{before}` to `{now}`",
+        cause="The action would replace or end a maintenance that did not exist when its dialog opened.",
+        remedy="to do that anyway, close the dialog, and choose the action again",
     ),
     "preview_outdated": Message(
         "nothing was changed, because the effects would differ from the preview",

@@ -415,6 +415,10 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
 EMPTY_RESOURCE_FLAGS: Final = ResourceFlags()
 
 
+MIN_SERVING_RUN_S: Final = 2.0
+"""A program that fails within this time after its start has not served anybody."""
+
+
 class ResourceStatus(Value, frozen=True, kw_only=True):
     """The status of one resource, as the node that owns its group reports it."""
 
@@ -467,6 +471,8 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     """How long the last start of the resource took, on any node. 0: not known."""
     stop_ms: int = 0
     """How long the last stop of the resource took, on any node. 0: not known."""
+    is_crash_looping: bool = False
+    """True if its last runs on this node failed right after their start, until one has lasted `MIN_SERVING_RUN_S`."""
 
     @property
     def completed_restarts(self) -> int:
@@ -496,6 +502,11 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     def working_state(self) -> ResourceState:
         """The state shown to users. An online resource appears as starting while `awaits_check` is true."""
         return "starting" if self.awaits_check else self.state
+
+    @property
+    def serving_state(self) -> ResourceState:
+        """Like `working_state`, but a restart in a crash loop is still starting. For reports, not for decisions."""
+        return "starting" if self.is_crash_looping and self.state == "online" else self.working_state
 
 
 class GroupStatus(Value, frozen=True, kw_only=True):

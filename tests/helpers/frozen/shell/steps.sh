@@ -35,7 +35,7 @@ basics() {
     --set 'command_line=/bin/sleep infinity' --secret-file "secret_environment=$(secret environment TOKEN=hush)"
   q group start app --wait
   q group create gone
-  q group delete gone
+  q group delete --stop gone --yes
   q user password ann --role operator --password-file "$(secret password 'correct horse battery')"
   q alert create hook --webhook - --secret-file "url=$(secret url http://127.0.0.1:9/hush)"
   q resource fail app/program --wait
