@@ -26,6 +26,7 @@ from quorate.resource_host.facilities import processes
 from quorate.resources.postgresql.config.manifest import DEFAULT_ACCESS
 from quorate.resources.postgresql.server import login_check
 from quorate.resources.postgresql.server.positions import format_lsn, parse_lsn
+from quorate.resources.postgresql.server.postmaster import _parse_fatal
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -76,7 +77,7 @@ async def test_server_whose_shared_memory_was_deleted_is_restarted(replicas):
     with pytest.raises(ResourceFailed, match=r"a login to the database postgres fails: .*could not open shared memory"):
         await first.is_alive()
     await first.terminate()
-    await replicas.promote(1, 1, 2)
+    await replicas.promote(1, 1)
     assert (await first.is_alive(), first.problem(), await ask(1, "SELECT 1")) == (True, "", "1\n")
 
 
@@ -209,6 +210,11 @@ async def test_messages_are_read_whatever_the_language_and_the_log_file(replicas
         file.unlink()
     with pytest.raises(ResourceFailed, match="could not locate a valid checkpoint record"):
         await replicas.promote(1, 1)
+
+
+def test_cause_of_a_failed_start_is_not_the_refusal_of_a_client():
+    messages = "PANIC:  could not locate a valid checkpoint record\nFATAL:  the database system is starting up"
+    assert _parse_fatal(messages) == "PANIC: could not locate a valid checkpoint record"
 
 
 async def test_default_access_never_opens_a_database_of_another_server(replicas):

@@ -39,6 +39,7 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql", "pgbackrest")]
 UNUSUAL_DEFAULTS = """DO $$ DECLARE one record; BEGIN
 FOR one IN SELECT name, CASE WHEN vartype = 'bool' THEN (NOT setting::bool)::text ELSE '1' END AS value FROM pg_settings
     WHERE context = 'user' AND name !~ '^(transaction|debug|trace|wal_sender|tcp)_'
+    AND (name <> 'standard_conforming_strings' OR current_setting('server_version_num') < '19')
     AND (vartype = 'bool' OR name LIKE '%timeout')
 LOOP EXECUTE format('ALTER DATABASE postgres SET %I = %L', one.name, one.value); END LOOP; END $$;
 CREATE ROLE nobody;
@@ -300,7 +301,8 @@ async def test_pgbackrest_restores_every_row_after_promotions_that_failed(replic
     shutil.chown(directory, "postgres")
     paths = "".join(f"{name}-path={directory}/{name}\n" for name in ("repo1", "lock", "spool"))
     (directory / "conf").write_text(f"[global]\n{paths}log-level-file=off\nstart-fast=y\ncompress-type=lz4\n")
-    backrest = f"pgbackrest --config={directory}/conf --stanza=db"
+    program = shutil.which("pgbackrest", path=f"{PROGRAMS}:/usr/bin")  # a newer PostgreSQL brings its own
+    backrest = f"{program} --config={directory}/conf --stanza=db"
     for node in (1, 2):
         command = f"archive_command={backrest} --pg1-path={replicas.directory}/n{node} archive-push %p"
         change(replicas[node], settings=["shared_buffers=16MB", "archive_mode=on", command])

@@ -94,7 +94,7 @@ REPLICATION_CONNINFO: Final = "replication=database"
 """The conninfo parameter for a replication connection, the only kind on which a standby reports its timeline."""
 SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
 """The SSLRequest message. A new backend responds to it before it reads anything from disk."""
-_LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): +(?!the database system is )")
+_LAST_MESSAGE: Final = re.compile(r"\b(FATAL|PANIC): ++(?!the database system is )")
 """Matches a message with which a process exits, but not one that only rejects a client."""
 _LOCKED_OUT: Final = re.compile(r"FATAL: ((role|database) .*|permission denied .*)")
 _WRONG_SETTING: Final = re.compile(r"\bLOG: .*(parameter|syntax error)")
