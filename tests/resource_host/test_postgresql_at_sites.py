@@ -258,6 +258,24 @@ async def test_replica_follows_over_the_longest_round_trip_of_the_profile_wide(r
 
 
 @variant
+async def test_standby_keeps_the_slots_of_its_own_clients_until_it_has_been_the_primary(replicas):
+    second, slots = replicas[2], "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'barman'"
+    await replicas.start(2)
+    await ask(2, "SELECT pg_create_physical_replication_slot('barman', true)")
+    await second.stop_standby()
+    await second.stand_by(at(1))
+    await watch_until(second, 2, "SELECT status FROM pg_stat_wal_receiver", "streaming")
+    assert await ask(2, slots) == "1\n"
+    for generation, old, new in ((2, 1, 2), (3, 2, 1)):
+        await replicas[old].offline()
+        await replicas.sealed_positions(1, 2)
+        await replicas.promote(new, generation)
+        await replicas[old].stand_by(at(new))
+        await watch_until(replicas[old], old, "SELECT status FROM pg_stat_wal_receiver", "streaming")
+    assert await ask(2, slots) == "0\n"
+
+
+@variant
 async def test_start_says_why_the_cluster_cannot_log_in(replicas):
     first = await start_alone(replicas)
     await ask(1, "ALTER ROLE postgres NOLOGIN")
@@ -278,4 +296,6 @@ async def test_promotion_gives_the_replication_role_its_rights_back(replicas):
         assert "ERROR" not in await ask(old, audit)
         await replicas[old].offline()
         await replicas.sealed_positions(1, 2)
-        await replicas.promote(new, generation, old)
+        await replicas.promote(new, generation)
+        await replicas[old].stand_by(at(new))
+        await watch_until(replicas[old], old, "SELECT status FROM pg_stat_wal_receiver", "streaming")

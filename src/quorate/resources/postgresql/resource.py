@@ -33,7 +33,7 @@ from quorate.resources.postgresql.replication.lag import StallDetector
 from quorate.resources.postgresql.replication.live_config import LiveConfigManager
 from quorate.resources.postgresql.replication.logins import LoginManager
 from quorate.resources.postgresql.replication.rebuild import Rebuilder
-from quorate.resources.postgresql.replication.slots import SlotManager
+from quorate.resources.postgresql.replication.slots import SLOTS_DROPPED_MARKER, SlotManager
 from quorate.resources.postgresql.replication.stale_data import check_recovered_position, stale_data_error
 from quorate.resources.postgresql.replication.sync_standbys import SyncStandbyManager
 from quorate.resources.postgresql.server import statements
@@ -74,7 +74,9 @@ IS_ALIVE_TIMEOUT_S: Final = 3.0
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
 FOLLOW_PRIMARY_RETRY_DELAY_S: Final = 0.01
 SLOT_CHECK_INTERVAL_S: Final = 10.0
-PREPARE_PROMOTION_SCRIPT: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
+PREPARE_PROMOTION_SCRIPT: Final = read_script(
+    __file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER, SLOTS_MARK=SLOTS_DROPPED_MARKER
+)
 
 
 class Postgresql(ReplicatedType):
@@ -263,6 +265,8 @@ class Postgresql(ReplicatedType):
             # The copied files become consistent only by replaying the primary's WAL.
             self._rebuilder.progress = "replaying the WAL of the primary"
             await wait_with_progress(self.context, self._rebuilder.progress, self._wait_until_consistent(primary))
+        with contextlib.suppress(QueryFailed):  # a copy has none; this protects those that clients create from now on
+            await self._slots.drop_stale_slots()
         await self._directories.mark_complete(settings)
         self._is_standby, self._is_sealed, self._sealed_at = True, False, None
         self._begin_to_follow(primary)

@@ -7,11 +7,13 @@ standbys have received it, so no subscriber is ever ahead of the next primary.
 
 from __future__ import annotations
 
+import contextlib
 from typing import Final
 
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.config.configuration import SLOT_PREFIX
 from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.postgresql.server.session import QueryRejected
 from quorate.runtime.clock import unfrozen_time_s
 from quorate.sdk.resource_type import Context
 
@@ -27,8 +29,13 @@ WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S
 """Lists the primary's slots, except the pg_…_sync_… ones that a subscription uses while it copies a table."""
 FAILOVER_SLOTS_QUERY: Final = f"""SELECT slot_name FROM {_SLOTS}
 WHERE newer->>'failover' = 'true' AND NOT temporary AND newer->>'invalidation_reason' IS NULL"""  # noqa: S608 - our own
+SLOTS_DROPPED_MARKER: Final = "quorate.own-slots"
+"""A file in the data directory of a standby whose slots are all younger than its last time as primary."""
+MARK_SLOTS_DROPPED_SQL: Final = f"""DO $$ BEGIN
+EXECUTE format('COPY (SELECT) TO %L', current_setting('data_directory') || '/{SLOTS_DROPPED_MARKER}'); END $$"""
 DROP_STALE_SLOTS_SQL: Final = f"""SELECT slot_name, pg_drop_replication_slot(slot_name) FROM {_SLOTS}
-WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'"""  # noqa: S608 - all words are our own
+WHERE NOT active AND newer->>'synced' IS DISTINCT FROM 'true'
+AND (newer->>'failover' = 'true' OR (pg_stat_file('{SLOTS_DROPPED_MARKER}', true)).size IS NULL)"""  # noqa: S608 - our own
 
 
 def create_slot_sql(name: str) -> str:
@@ -73,10 +80,12 @@ class SlotManager:
         return "; ".join(problems)
 
     async def drop_stale_slots(self) -> None:
-        """Drop the inactive slots on a standby. Slots left by a demoted primary would retain WAL forever."""
+        """Drop the inactive slots that a standby has kept from its time as primary. They would retain WAL forever."""
         for name, _ in await self._server.query(DROP_STALE_SLOTS_SQL):
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
+        with contextlib.suppress(QueryRejected):  # a full disk must not keep the standby from following
+            await self._server.query(MARK_SLOTS_DROPPED_SQL)
 
     async def unsynced_slots(self, primary_slots: list[str]) -> str:
         """Return a warning that lists the `primary_slots` missing on this standby, or "" if none is missing."""
