@@ -107,7 +107,11 @@ def test_database_on_the_own_disk_is_refused(lab: Lab, option: str, service: str
     refused = quorate(lab, 1, "add", "db", option, service)
     assert (refused.returncode, f"disposable_paths={path}" in refused.stderr) == (2, True), refused.stderr
     assert "db" not in quorate_output(lab, 1, "group", "list")
-    quorate_output(lab, 1, "add", "db", option, service, "--disk", "/dev/sdz", "--mount-point", path, "--dry-run")
+    on_disk = quorate(lab, 1, "add", "db", option, service, "--disk", "/dev/sdz", "--mount-point", path, "--dry-run")
+    is_volatile = "redis" in service  # Debian's configuration has no append-only file
+    assert (bool(on_disk.returncode), "redis_not_durable" in on_disk.stderr) == (is_volatile, is_volatile), (
+        on_disk.stderr
+    )
 
 
 def test_databases_from_before_the_check_wait_for_the_node_with_their_data(lab: Lab) -> None:

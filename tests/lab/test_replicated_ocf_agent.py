@@ -39,12 +39,21 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     cluster, cli = three_machines, three_machines.scenario.cli
     for node in (1, 2, 3):
         on(cluster, node, "sh", "-ec", REDIS_FOR_AGENT)
+    earlier = f"runuser -u redis -- redis-server {REDIS_DIRECTORY}/redis.conf >/dev/null &"
+    on(cluster, 2, "sh", "-c", f"{earlier} until redis-cli set earlier 1; do sleep 0.1; done; redis-cli shutdown; wait")
     cli(1, "group", "create", "cache", "--preferred", "node1")
     words = ("--set", f"config={REDIS_DIRECTORY}/redis.conf")
     cli(1, "resource", "create", "redis", "--group", "cache", "--type", "ocf-replicated:heartbeat:redis", *words)
     cli(1, "group", "start", "cache")
     wait_for(cluster, "primary", "complete", "complete")
-    assert on(cluster, 1, "redis-cli", "set", "a", "1") == "OK"
+    assert (roles(cluster)["node2"], on(cluster, 1, "redis-cli", "get", "earlier")) == ("primary", "1")
+    assert on(cluster, 2, "redis-cli", "set", "a", "1") == "OK"
+
+    on(cluster, 3, "sh", "-c", "redis-cli config set masterauth wrong; redis-cli client kill type master")
+    wait_for(cluster, "primary", "complete", "catching_up")
+    on(cluster, 3, "redis-cli", "config", "set", "masterauth", "")
+    wait_for(cluster, "primary", "complete", "complete")
+
     cli(1, "group", "move", "cache", "--to", "node3", "--wait")
     wait_for(cluster, "primary", "complete", "complete")
     assert roles(cluster)["node3"] == "primary"
@@ -72,5 +81,4 @@ def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> 
     assert on(cluster, 3, "grep", "-rl", "alone", f"{REDIS_DIRECTORY}/data")
     cli(1, "replica", "rebuild", "cache", "--node", "node3", "--wait")
     assert on(cluster, 3, "redis-cli", "get", "a") == "1"
-    assert "an OCF agent replicates the changes" in cli(1, "group", "show", "cache")
     cli(1, "group", "delete", "--stop", "cache", "--yes")

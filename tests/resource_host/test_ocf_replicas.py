@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Final
@@ -17,10 +18,11 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.core.programs.program_locks import ResourceLockTable
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.replication import ReplicaStatus
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, ReplicaStatus, ReplicationRecord
 from quorate.node.daemon.program_requests import ProgramRequestHandler
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.replica import CloneRoles, OcfReplica, notify_variables
+from quorate.runtime.threads import in_thread
 from quorate.sdk.memory import MemoryContext, MemoryValues, World
 from quorate.sdk.replicated_type import Promotion, Replica
 from quorate.wire.host_channel import RequestToCluster
@@ -135,6 +137,40 @@ async def test_replica_that_has_followed_longest_becomes_primary_although_scores
     assert await second.is_alive()
     await second.offline()
     assert not (nodes.directory / "state2").exists()
+
+
+@pytest.mark.needs("ocf")
+@pytest.mark.root
+async def test_switchover_finds_the_standby_as_new_as_the_primary(nodes: Nodes) -> None:
+    """The group's other resources stop first, and the agent gives the previous primary the highest score."""
+    first, world = nodes.replicas[1], nodes.world
+    async with asyncio.timeout(TIMEOUT_S):
+        await nodes.own(1)
+        await nodes.follow(2, 1)
+        await first.acknowledge_by(("node2",), 1)
+        in_sync = DurabilityRecord(primary=1, setting=CommitQuorum(members=(2,), copies=1))
+        running = world.view.assignments[world.group_id("web")].record
+        await world.put(
+            (keys.REPLICATION + nodes.resource, ReplicationRecord(data=nodes.resource, durability=(in_sync,))),
+            (keys.ASSIGNMENT + running.group, replace(running, phase="stop", number=running.number + 1, to=2)),
+        )
+        assert set(await first.followers()) == {"node2"}
+        await first.seal()
+        first._score = 1000
+        assert (await first.position()).order == await nodes.order(2)
+
+
+@pytest.mark.needs("ocf", "redis")
+@pytest.mark.parametrize("appendonly", ["yes", "no"])
+async def test_redis_has_data_only_if_its_files_have_keys(tmp_path: Path, appendonly: str) -> None:
+    (config := tmp_path / "redis.conf").write_text(f"port 0\nunixsocket s\ndir {tmp_path}\nappendonly {appendonly}\n")
+    replica = find_type("ocf-replicated:heartbeat:redis")(MemoryContext({"config": str(config)}, World(), {}))
+    found = [await replica.has_data()]
+    for command in ("PING", "SET a 1"):
+        script = f"redis-server {config} & until redis-cli -s s {command}; do sleep 0.02; done; kill $!; wait"
+        await in_thread(subprocess.run, ("sh", "-c", script), cwd=tmp_path, capture_output=True, timeout=TIMEOUT_S)
+        found.append(await replica.has_data())
+    assert found == [False, False, True]
 
 
 @pytest.mark.needs("ocf")

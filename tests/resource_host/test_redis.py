@@ -29,12 +29,12 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state
 from quorate.resources.postgresql.server import directories
 from quorate.resources.redis import access
-from quorate.resources.redis.resource import Redis
+from quorate.resources.redis.resource import MAX_BUSY_S, Redis
 from quorate.resources.redis.state import RedisState, estimate_redis_state
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
-from quorate.sdk.resource_type import CannotComeOnlineHere
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 
 @pytest.fixture
@@ -63,6 +63,7 @@ async def test_newest_replica_continues_and_the_previous_primary_gets_its_data(
     await follows(first, "n3")
     await third.seal()
     assert await ask(1, "SET", "a", "3") == "OK"
+    assert "MASTERDOWN" in await ask(3, "GET", "a")
     await follows(first, "n2")
     await first.terminate()
     await second.seal()
@@ -122,6 +123,31 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
     assert not files.exists(), "a host can end without closing its resources"
     await promote(second, 2)
     assert await ask(2, "GET", "a") == "1"
+
+
+@pytest.mark.needs("redis")
+@pytest.mark.root
+async def test_health_check_logs_in_as_a_client_and_bears_with_a_long_script(
+    replicas: tuple[Redis, Redis, Redis],
+) -> None:
+    first, _, _ = replicas
+    await first.create()
+    await promote(first, 1)
+    await administer(first, "CONFIG", "SET", "busy-reply-threshold", "10")
+    script = asyncio.create_task(ask(1, "EVAL", "while true do end", "0"))
+    async with asyncio.timeout(TIMEOUT_S):
+        while "BUSY" not in await ask(1, "PING"):
+            pass
+    assert await first.is_alive()
+    first._server.responded_s -= MAX_BUSY_S
+    with pytest.raises(ResourceFailed, match="BUSY"):
+        await first.is_alive()
+    await ask(1, "SCRIPT", "KILL")
+    await script
+    assert await first.is_alive()
+    await administer(first, "ACL", "SETUSER", "default", "off")
+    with pytest.raises(ResourceFailed, match="WRONGPASS"):
+        await first.is_alive()
 
 
 def test_machine_that_leaves_the_cluster_keeps_no_keys_of_replicas(tmp_path: Path) -> None:

@@ -54,6 +54,9 @@ async def test_certificate_is_set_and_renewed_while_redis_runs(tmp_path: Path) -
 
         await give("".join(first), one, two)
         assert (await read(1, "first"), await read(2, "first"), one.problem()) == ("value", "value", "")
+        assert "refused" in await ask(1, "GET", "key")
+        assert await one.is_alive()
+        one.context.properties = {**one.context.properties, "allow_plaintext": True}
 
         await give("".join((first[0], *second[1:])), one, two)
         assert "does not match the first certificate), so clients cannot use TLS" in one.problem()
@@ -66,9 +69,10 @@ async def test_certificate_is_set_and_renewed_while_redis_runs(tmp_path: Path) -
         three.context.secrets = {**three.context.secrets, "tls_certificate": [*"".join(second).splitlines()]}
         await three.rebuild(at(1))  # a new server, and a new link to the primary
         assert await read(3, "second") == "value"
+        assert "refused" in await ask(3, "GET", "key")
 
-        await give("", one)
-        assert (await read(1, "second") == "value", await ask(1, "GET", "key")) == (False, "value")
+        await give("", two)
+        assert (await read(2, "second") == "value", await ask(2, "GET", "key")) == (False, "value")
 
 
 @pytest.mark.needs("redis")

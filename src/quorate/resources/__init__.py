@@ -57,7 +57,7 @@ _WSFC_NAMES: Final = {
 TYPE_FACTORY_BY_PREFIX: Final = {
     "systemd:": "quorate.resources.systemd_unit:unit_type",
     "ocf:": "quorate.resources.ocf.agent:agent_type",
-    REPLICATED_OCF_TYPE_PREFIX: "quorate.resources.ocf.replica:replicated_agent_type",
+    REPLICATED_OCF_TYPE_PREFIX: "quorate.resources.ocf.replicated_types:replicated_agent_type",
 }
 """The import path of the function that creates the resource types with each name prefix. These raise ValueError."""
 

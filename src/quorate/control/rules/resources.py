@@ -41,6 +41,7 @@ from quorate.model.resources.database_jobs import POSTGRESQL_TYPE
 from quorate.model.resources.dependency import referenced_resources
 from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.properties import PropertyApplyMode, PropertyForm, PropertyValue
+from quorate.model.resources.redis_servers import REDIS_PORT
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import Manifest, ResourceClass, TypeCharacteristic, check_properties
 from quorate.model.resources.subnets import describe_reserved_address
@@ -166,14 +167,14 @@ def _database_conflicts(plan: Plan, manifest: Manifest, spec: ResourceSpec) -> I
             where, directory = f"properties.{one.name}", canonical_value(one, spec)
             yield error("data_directory_in_use", where=where, resource=other, directory=directory, property=one.name)
     if (port := manifest.find("port")) is not None and manifest.name != REPLICATED_DISK_TYPE:
-        parts = [*filter(None, (port, manifest.find("listen_addresses")))]
-        for other in map(
-            plan.wanted.full_name,
-            _with_same(plan, spec, "socket", lambda one: [canonical_value(part, one) for part in parts]),
-        ):
-            yield error(
-                "database_port_in_use", where="properties.port", resource=other, port=canonical_value(port, spec)
-            )
+        addresses = manifest.find("listen_addresses")
+
+        def socket(one: ResourceSpec) -> tuple[str, object]:
+            number = canonical_value(port, one) or REDIS_PORT  # only the agent `redis` has a port without a default
+            return str(number), addresses and canonical_value(addresses, one)
+
+        for other in map(plan.wanted.full_name, _with_same(plan, spec, "socket", socket)):
+            yield error("database_port_in_use", where="properties.port", resource=other, port=socket(spec)[0])
 
 
 def _loopback_warnings(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:

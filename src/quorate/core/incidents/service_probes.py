@@ -20,6 +20,7 @@ from quorate.model.monitoring.service_probes import ProbeFailure
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.health_check import HttpCheck, TcpCheck, parse_health_check
 from quorate.model.resources.node_overrides import effective_values
+from quorate.model.resources.redis_servers import redis_tls_port
 from quorate.model.resources.virtual_ips import normal_address, virtual_ip
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 
@@ -77,6 +78,8 @@ def _targets(spec: ResourceSpec, address: str, owner: int) -> Iterator[ProbeTarg
     if spec.type in CLIENT_PORTS:
         values = effective_values(spec.properties, str(owner))
         declared = int(str(values.get("port") or CLIENT_PORTS[spec.type]))
+        if spec.type == "redis" and "tls_certificate" in spec.secrets and not values.get("allow_plaintext"):
+            declared = redis_tls_port(declared, int(str(values.get("replication_port", 0))))
         if declared != port and normal_address(str(values.get("address", ""))) in {"", address}:
             yield ProbeTarget(_digest(f"{key} {declared}"), spec, address, declared)
 

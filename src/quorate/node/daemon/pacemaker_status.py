@@ -62,13 +62,17 @@ def _owner_instance(view: ClusterView, spec: ResourceSpec, active_role: str) -> 
 
 
 def _in_sync_standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstance]:
+    """Standbys still follow while the group stops. If the primary dropped them, it would be the only candidate."""
     assignment, up = view.assignments.get(spec.group), view.authority.up()
-    if assignment is None or assignment.record.phase != "run":
+    if assignment is None or assignment.record.phase not in {"run", "stop"}:
         return
+    replication = view.replication.get(spec.id) if assignment.record.phase == "stop" else None
+    latest = replication.record.durability[-1:] if replication is not None else ()
+    members = {node for one in latest for node in one.setting.members}
     for node, known in sorted(view.replicas.get(spec.id, {}).items()):
         status = known.record
         is_present = node in up and status.incarnation == up[node].record.incarnation
-        follows = status.complete and status.is_exact and status.number == assignment.record.number
+        follows = status.complete and status.is_exact and (status.number == assignment.record.number or node in members)
         if is_present and follows and node != assignment.record.owner:
             yield ResourceInstance(node, "Unpromoted")
 

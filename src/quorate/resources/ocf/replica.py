@@ -1,47 +1,36 @@
-"""The resource types `ocf-replicated:PROVIDER:NAME`, which run an OCF agent as a promotable clone.
+"""Run an OCF agent as a promotable clone: each node has one replica, and one of them is promoted.
 
-Each node runs one replica, and one of the replicas is promoted. OCF agents have these limitations:
-
-- Agents report only a promotion score, not a replication position. To avoid promoting a stale replica, Quorate prefers
-  the replica that replicated from a primary most recently.
-- Agents cannot disconnect a replica from the old primary. So a replica can still receive changes from the old primary
-  until a new one is promoted.
-- Agents do not report which writes were acknowledged. So a failover can lose the writes that a running standby lacks.
+Agents report no replication position. So the cluster database records which replicas were in sync with a primary most
+recently, and these rank highest. The promotion score can only forbid a promotion. It says nothing about the data: the
+previous primary has the highest one, and would win a switchover.
 """
 
 from __future__ import annotations
 
 import asyncio
-import functools
 import re
 from collections.abc import Mapping
 from typing import Final, override
 from xml.etree import ElementTree as ET
 
-from quorate.model.base import CorruptData, LocalValue, Value, decode, encode, replace
+from quorate.model.base import CorruptData, LocalValue, Value, decode, encode
 from quorate.model.resources.agents import ocf_instance_name
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import REPLICATED_OCF_TYPE_PREFIX
-from quorate.model.resources.resource_type import Manifest
 from quorate.resources.ocf.agent import (
     PACEMAKER_SHIM_DIRECTORY,
     PROMOTE_PROPERTY,
     PROMOTED_EXIT_CODES,
     RUNNING_EXIT_CODES,
     OcfAgent,
-    agent_type,
     check_exit_code,
     failure_message,
 )
-from quorate.resources.ocf.metadata import AgentLoadError
 from quorate.resources.progress import await_with_timeout, wait_with_progress
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 
-TESTED_AGENTS: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
-"""The agents that are known to work as clones with our Pacemaker shims, and that use only processes and files."""
 PACEMAKER_SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
 MONITOR_INTERVAL_S: Final = 10.0
@@ -73,6 +62,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._follows = asyncio.Event()
         """Set once the agent has been notified of the primary, and permits a promotion of this replica."""
         self._score: int | None = None
+        self._offset = 0
+        """The replication offset at which the replica was detached from the last primary; 0 if unknown."""
         self._roles = CloneRoles()
         self._roles_until_s = 0.0
         self._followed = ReplicationHistory()
@@ -87,7 +78,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def has_data(self) -> bool:
-        """Always return False, because an OCF agent cannot report whether the replica has data."""
+        """Return False, because an agent cannot report data."""
         return False
 
     @override
@@ -116,15 +107,17 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def seal(self) -> None:
-        """Before a failover, run the replica as a standby with no primary assigned.
-
-        Unlike other replicated types, an OCF agent cannot block changes from the previous primary.
-        """
+        """Before a failover, run the replica as a standby with no primary assigned."""
         await self._stop_monitor()
         await self._start_standby()
         self._roles, self._primary = CloneRoles(), None
         await self._check_standby()
+        self._offset = await self._detach()
         self._monitor_task = start_supervised(f"watch {self.context.resource_id}", self._monitor_loop)
+
+    async def _detach(self) -> int:
+        """Stop receiving changes, and return the final replication offset. An agent has no action for that."""
+        return 0
 
     @override
     async def fits(self) -> bool:
@@ -142,7 +135,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
             return ReplicaPosition(self.context.resource_id, until)
         if self._score is None or self._score < 0 or (self._primary is not None and not self._follows.is_set()):
             return None  # the agent forbids a promotion, or does not know the primary yet
-        return ReplicaPosition(self.context.resource_id, (*until, self._score))
+        # Hosts of 2.0 have their score in the third place. A rolling upgrade must be able to move groups off them.
+        return ReplicaPosition(self.context.resource_id, (*until, SCORE_INFINITY, self._offset))
 
     async def _start_standby(self) -> None:
         if self._is_primary:
@@ -203,6 +197,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def _stop_monitor(self) -> None:
         watch, self._monitor_task = self._monitor_task, None
         self._follows.clear()
+        self._offset = 0
         if watch is not None:
             watch.cancel()
             await asyncio.wait({watch})
@@ -239,11 +234,14 @@ class OcfReplica(OcfAgent, ReplicatedType):
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
         """Return the position of each standby that replicates from this primary, by node name."""
+        return dict.fromkeys(await self._standbys_in_sync(), self._followed.until[self.context.node])
+
+    async def _standbys_in_sync(self) -> tuple[str, ...]:
         now_s = asyncio.get_running_loop().time()
         if now_s >= self._roles_until_s:
             self._roles = await self._query_roles()
             self._roles_until_s = now_s + ROLE_QUERY_INTERVAL_S
-        return dict.fromkeys(self._roles.standbys, self._followed.until[self.context.node])
+        return self._roles.standbys
 
     @override
     async def offline(self) -> None:
@@ -318,39 +316,6 @@ class OcfReplica(OcfAgent, ReplicatedType):
         )
         own = {f"OCF_RESKEY_{name}": value for name, value in variables.items()}
         return await super()._environment(action, depth, is_probe=is_probe) | own
-
-
-def replicated_agent_type(type_name: str) -> type[OcfReplica]:
-    """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. May raise AgentLoadError."""
-    name = type_name.removeprefix(REPLICATED_OCF_TYPE_PREFIX)
-    return _create_type(name, agent_type(f"ocf:{name}"))
-
-
-@functools.lru_cache(maxsize=512)
-def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
-    if not {"promote", "demote"} <= single.metadata.actions:
-        raise AgentLoadError(
-            f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one instance"
-        )
-    if name not in TESTED_AGENTS:
-        better = (
-            "postgresql, which loses no commit" if name == "heartbeat:pgsql" else f"ocf:{name}, which has one instance"
-        )
-        raise AgentLoadError(
-            f"the agent {name} was not tried with replicas: it can need more of Pacemaker, or leave more than "
-            f"processes behind; use the type {better}"
-        )
-    manifest: Manifest = replace(
-        single.manifest,
-        name=f"{REPLICATED_OCF_TYPE_PREFIX}{name}",
-        display_name=f"Replicated OCF agent {single.agent}",
-        description=f"{single.manifest.description} (with a replica on each node; as safe as the agent)",
-        properties=tuple(one for one in single.manifest.properties if one.name != PROMOTE_PROPERTY),
-        is_replicated=True,
-        keeps_acknowledged_changes=False,
-    )
-    own = {"manifest": manifest, "provider": single.provider, "agent": single.agent, "metadata": single.metadata}
-    return type("OcfReplica", (OcfReplica,), own)
 
 
 class CloneRoles(LocalValue, kw_only=True):

@@ -15,7 +15,7 @@ import contextlib
 from collections import deque
 from typing import Final
 
-from quorate.resources.redis.server import CommandFailed, Server
+from quorate.resources.redis.controlled_server import CommandFailed, ControlledServer
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.tasks import start_supervised
@@ -54,7 +54,7 @@ class ReplicaLags:
 class LossLimit:
     """Watches the replicas of one primary, from its promotion until `close`."""
 
-    def __init__(self, server: Server, name: str) -> None:
+    def __init__(self, server: ControlledServer, name: str) -> None:
         self._server = server
         self._lags = ReplicaLags()
         self._members: tuple[str, ...] = ()

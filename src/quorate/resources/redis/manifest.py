@@ -7,7 +7,8 @@ from typing import Final
 import msgspec
 
 from quorate.model.resources.path_use import PathUse
-from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.properties import PropertyApplyMode, PropertyDefinition, PropertyForm, PropertyKind
+from quorate.model.resources.redis_servers import REDIS_PORT, redis_tls_port
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER_PROPERTY
 from quorate.resources.shared_properties import LISTEN_ADDRESSES_PROPERTY, number_property, port_property
@@ -21,7 +22,6 @@ MANAGED_SETTINGS: Final = (
     *("tls_cert_file", "tls_key_file", "tls_client_cert_file", "tls_client_key_file"),
 )
 """The Redis settings that the cluster manages."""
-TLS_PORT_OFFSET: Final = 10_000
 
 MANIFEST: Final = Manifest(
     name="redis",
@@ -55,10 +55,18 @@ MANIFEST: Final = Manifest(
             kind=PropertyKind.STRINGS,
             form=PropertyForm.KEY_AND_CERTIFICATES,
             secret=True,
-            words="key, certificate and chain up to the root, in PEM; clients can then use TLS at replication_port",
+            words="key, certificate and chain up to the root, in PEM; clients then use TLS at replication_port, "
+            "and port is closed",
+        ),
+        PropertyDefinition(
+            name="allow_plaintext",
+            kind=PropertyKind.BOOLEAN,
+            default=False,
+            takes_effect=PropertyApplyMode.AT_ONCE,
+            words="true if port stays open for clients without TLS, although tls_certificate is set",
         ),
         TAKE_OVER_PROPERTY,
-        port_property(6379, "TCP port for clients, the same on all nodes"),
+        port_property(REDIS_PORT, "TCP port for clients, the same on all nodes"),
         number_property(
             "replication_port",
             "TCP port for TLS, which replicas use, and clients with tls_certificate; "
@@ -103,5 +111,4 @@ class Settings(msgspec.Struct, frozen=True):
     @property
     def tls_port(self) -> int:
         """Return the port on which replicas connect to their primary."""
-        higher = self.port + TLS_PORT_OFFSET
-        return self.replication_port or (higher if higher < 1 << 16 else self.port - TLS_PORT_OFFSET)
+        return redis_tls_port(self.port, self.replication_port)

@@ -8,10 +8,9 @@ each restart.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import secrets
 import shutil
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import ClassVar, Final, NoReturn, override
 
 from quorate.model.base import replace
@@ -23,9 +22,10 @@ from quorate.resources.existing_data import foreign_database_error, no_data_erro
 from quorate.resources.program_checks import check_program
 from quorate.resources.progress import wait_with_progress
 from quorate.resources.readiness import check_connections
+from quorate.resources.redis.controlled_server import CommandFailed, command_errors_as_failure
 from quorate.resources.redis.loss_limit import LossLimit
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, CommandFailed, Server, redis_port_checker
+from quorate.resources.redis.server import FUNCTION_MISSING_ERROR, Server, redis_port_checker
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import unfrozen_time_s
 from quorate.runtime.connection_errors import connection_failure
@@ -35,6 +35,8 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 SYNC_POLL_INTERVAL_S: Final = 0.05
 CONNECT_STALL_TIMEOUT_S: Final = 10.0
 """A replica counts as stalled if it has had no link to its primary for this long."""
+MAX_BUSY_S: Final = 600.0
+"""How long a script may block the primary. A restart would abort it, so only an endless one should cause that."""
 
 
 class Redis(ReplicatedType):
@@ -107,7 +109,7 @@ class Redis(ReplicatedType):
 
     async def _data_id_of(self, primary: Replica) -> str:
         await self._check_access(None)
-        with _command_errors_as_failure():
+        with command_errors_as_failure():
             state = await self._server.state_at(primary.address)
         if state is None:
             raise ResourceFailed("the primary does not say which data it has")
@@ -169,7 +171,7 @@ class Redis(ReplicatedType):
         return ReplicaDetails(stall=f"it cannot reach the primary on {primary.node}: {failure}")
 
     async def _send_primary(self, primary: Replica | None) -> None:
-        with _command_errors_as_failure():
+        with command_errors_as_failure():
             await self._server.follow(primary.address if primary is not None else None)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
@@ -189,6 +191,7 @@ class Redis(ReplicatedType):
             self._connected_s = unfrozen_time_s()
         try:
             await server.renew_credentials()
+            await server.apply_plain_port()
         except (CommandFailed, ResourceProblem) as problem:
             self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"
         else:
@@ -313,7 +316,7 @@ class Redis(ReplicatedType):
         await self._rely_on(promotion.members)
 
     async def _rely_on(self, members: tuple[str, ...]) -> None:
-        with _command_errors_as_failure():
+        with command_errors_as_failure():
             await self._running_loss_limit().rely_on(members)
 
     def _running_loss_limit(self) -> LossLimit:
@@ -338,7 +341,7 @@ class Redis(ReplicatedType):
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
         """Return the position of each replica that keeps up with this primary, by node name."""
-        with _command_errors_as_failure():
+        with command_errors_as_failure():
             offsets, marked = await self._running_loss_limit().followers(), self._marked
         # A replica lacks the newest mark if its acknowledged offset is below the primary's offset at that mark.
         return {
@@ -368,10 +371,16 @@ class Redis(ReplicatedType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server responds to PING."""
+        """Return True if a client can log in, or if a client's script has been blocking the server for a while."""
         if not self._server.running:
             return False
-        await self._send("PING")
+        with command_errors_as_failure():
+            try:
+                await self._server.log_in_as_client()
+            except CommandFailed as problem:
+                is_busy = str(problem).startswith("BUSY")
+                if not is_busy or unfrozen_time_s() > self._server.responded_s + MAX_BUSY_S:
+                    raise
         if fault := await self._server.listen_error():
             raise ResourceFailed(fault)
         return True
@@ -388,7 +397,7 @@ class Redis(ReplicatedType):
             raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
 
     async def _send(self, *command: str) -> str:
-        with _command_errors_as_failure():
+        with command_errors_as_failure():
             return await self._server.send(*command)
 
     def _on_exit(self) -> None:
@@ -397,11 +406,3 @@ class Redis(ReplicatedType):
             self.context.report_failure("general", "Redis has exited; its messages are in the cluster log")
         else:
             self.context.log("the replica has exited, and will be started again", level="warning")
-
-
-@contextlib.contextmanager
-def _command_errors_as_failure() -> Iterator[None]:
-    try:
-        yield
-    except CommandFailed as problem:
-        raise ResourceFailed(f"Redis does not respond as expected: {problem}") from problem

@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import secrets
 from collections.abc import Callable
-from typing import Final
+from typing import Final, override
 
 from quorate.resources.existing_data import require_no_unmanaged_server
 from quorate.resources.packages import install_hint
@@ -17,6 +17,13 @@ from quorate.resources.redis.access import (
     CredentialFiles,
     acl_lines,
     password_rules,
+)
+from quorate.resources.redis.controlled_server import (
+    DUMMY_PRIMARY_ADDRESS,
+    HELPER_COMMAND_TIMEOUT_MS,
+    REPAIR_SCRIPT,
+    CommandFailed,
+    ControlledServer,
 )
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.server_certificate import ServerCertificate, UnusableCertificate, check_certificate
@@ -29,13 +36,12 @@ from quorate.resources.redis.state import (
 )
 from quorate.resources.server_ports import IPV4_WILDCARD, IPV6_WILDCARD, PortChecker
 from quorate.resources.server_processes import REDIS_DATASET_ID_FILE, ServerSearchKey
-from quorate.runtime.clock import boot_time_s
+from quorate.runtime.clock import boot_time_s, unfrozen_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.facilities import CallEnd, CannotStart, Program, Sandbox
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, Context, ResourceFailed
 
-HELPER_COMMAND_TIMEOUT_MS: Final = 10_000
 STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
 MIN_START_POLL_INTERVAL_S: Final = 0.02
@@ -43,8 +49,6 @@ MAX_SERVER_POLL_INTERVAL_S: Final = 0.5
 CERTIFICATE_CHECK_INTERVAL_S: Final = 60.0
 """How often an unchanged `tls_certificate` is checked. After it has expired, replicas cannot connect until then."""
 SCRIPT_KILL_ATTEMPTS: Final = 10
-DUMMY_PRIMARY_ADDRESS: Final = ("127.0.0.1", "0")
-"""An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET_FILE: Final = "quorate.socket"
 FUNCTION_MISSING_ERROR: Final = "Function not found"
 """Part of the error that Redis returns if the function `quorate_state`, which identifies the dataset, is missing."""
@@ -53,8 +57,6 @@ FUNCTION_REPLACED_ERROR: Final = "script with write flag"
 WRITE_DATASET_ID_SCRIPT: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
 
 WRITE_BLOCKING_SETTINGS: Final = ("maxmemory", "min-replicas-to-write")
-REFUSING_SETTINGS: Final = {"min-replicas-to-write": "1000000", "min-replicas-max-lag": "1"}
-"""With these settings, Redis answers every write with the error NOREPLICAS."""
 EXIT_UNRELATED_FILES, EXIT_NO_TLS_SUPPORT = 3, 4
 PRESTART_SCRIPT: Final = read_script(
     __file__, "prepare", NO_TLS=EXIT_NO_TLS_SUPPORT, FOREIGN_FILES=EXIT_UNRELATED_FILES
@@ -67,14 +69,11 @@ ANY_FILE_EXISTS_SCRIPT: Final = read_script(__file__, "has-any")
 READ_DATASET_ID_SCRIPT: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_DATASET_ID_FILE)
 
 
-class CommandFailed(Exception):
-    """Raised if the server rejected a command or did not respond. The message says why."""
-
-
-class Server:
+class Server(ControlledServer):
     """One Redis server, running or stopped. `on_end` is called if it exits unexpectedly."""
 
     def __init__(self, context: Context, settings: Settings, on_end: Callable[[], None]) -> None:
+        super().__init__(context)
         self.settings = settings
         """The properties with which the server runs. They are replaced only while it is stopped."""
         self._started_with = ""
@@ -93,17 +92,18 @@ class Server:
         self._known: RedisState | None = None
         """The last state that the running server reported while the cluster's function was intact."""
         self._written_identity = ""
-        self._before_refusal: list[str] = []
-        """The names and values that `REFUSING_SETTINGS` have replaced. Empty while the server accepts writes."""
-        self._limits_lock = asyncio.Lock()
-        self._context = context
         self._on_end = on_end
         self._sandbox: Sandbox | None = None
         self._ports = PortChecker()
+        self._plain_port = 0
+        """The port without TLS on which the running server listens, or 0."""
+        self.responded_s = 0.0
+        """When the server last executed a command."""
         self._runs = False
         self._ended = asyncio.Event()
 
     @property
+    @override
     def running(self) -> bool:
         """Return True if the server runs, or is starting."""
         return self._runs
@@ -137,7 +137,8 @@ class Server:
     async def start(self) -> None:
         """Start the server as a replica without a primary, and wait until it has loaded its data."""
         await self.kill()
-        self._ports = redis_port_checker(self.settings)
+        self._plain_port = await self._wanted_plain_port()
+        self._ports = redis_port_checker(self.settings, has_plain_port=bool(self._plain_port))
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
@@ -145,7 +146,7 @@ class Server:
                 ServerSearchKey("redis", self.settings.data_directory, self.settings.user)
             )
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
-        self._known, self._written_identity, self._before_refusal = None, "", []
+        self._known, self._written_identity, self._before_refusal = None, "", {}
         await self._prepare()
         self._credentials = credentials = await self._current_credentials()
         self._certificate = await self._usable_certificate()
@@ -168,7 +169,7 @@ class Server:
         return fault and f"Redis {fault}"
 
     async def _prepare(self) -> None:
-        """Check Redis's TLS support and data directory before a start."""
+        """Check Redis's TLS support and data directory before a start, and repair what a power loss has left."""
         result = await self._call(shell_command(PRESTART_SCRIPT, self.settings.data_directory))
         if result.exit_code == EXIT_NO_TLS_SUPPORT:
             raise CannotComeOnlineHere(
@@ -182,6 +183,8 @@ class Server:
                 "start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_directory to an empty directory"
             )
+        if result.exit_code == 0:
+            result = await self._call(shell_command(REPAIR_SCRIPT, f"{self.settings.data_directory}/appendonlydir"))
         if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.error}")
 
@@ -199,8 +202,9 @@ class Server:
     def _configuration(self, credentials: Credentials) -> str:
         own, files = self.settings, self.files
         given = [setting.partition("=") for setting in own.settings]
-        lines = [f"{name.replace('_', '-')} {value}" for name, _, value in given]
-        lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
+        lines = ["replica-serve-stale-data no"]  # without its primary, a replica's data can be of any age
+        lines += [f"{name.replace('_', '-')} {value}" for name, _, value in given]
+        lines += [f"bind {' '.join(own.listen_addresses)}", f"port {self._plain_port}", "protected-mode no"]
         lines += [f"unixsocket {SOCKET_FILE}", "unixsocketperm 700"]
         lines += acl_lines(
             self._started_with,
@@ -218,7 +222,7 @@ class Server:
             f"tls-auth-clients {_client_authentication(self._certificate)}",
         ]
         lines += [f"masteruser {REPLICA_ACL_USER}", f"masterauth {credentials.passwords[0]}"]
-        lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
+        lines += [f"replica-announce-port {self._plain_port or own.tls_port}"]  # for clients that discover replicas
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
         lines += [f"replicaof {' '.join(DUMMY_PRIMARY_ADDRESS)}", f"replica-announce-ip {_quoted(self._context.node)}"]
         return "\n".join(lines)
@@ -251,6 +255,18 @@ class Server:
             self.certificate_warning = f"tls_certificate is not usable ({problem}), so clients cannot use TLS"
         return self._usable
 
+    async def _wanted_plain_port(self) -> int:
+        """A certificate that has expired still closes the port: clients must not fall back to plaintext."""
+        is_open = self._context.properties.get("allow_plaintext") or not await self._context.secret("tls_certificate")
+        return self.settings.port if is_open else 0
+
+    async def apply_plain_port(self) -> None:
+        """Open or close the port without TLS. Its connections stay. May raise CommandFailed."""
+        if (port := await self._wanted_plain_port()) != self._plain_port:
+            announced = str(port or self.settings.tls_port)
+            await self.send("CONFIG", "SET", "port", str(port), "replica-announce-port", announced)
+            self._plain_port, self._ports = port, redis_port_checker(self.settings, has_plain_port=bool(port))
+
     async def renew_credentials(self) -> None:
         """Make the running server use the current credentials. May raise CommandFailed or ResourceFailed."""
         previous, current = self._credentials, await self._current_credentials()
@@ -280,13 +296,22 @@ class Server:
         options += ["--cert", files.certificate_file, "--key", files.certificate_file]
         return parse_state(await self._run_client(("-h", address, *options, *READ_STATE_COMMAND), password))
 
+    @override
     async def send(self, *command: str, secret: str = "") -> str:
         """Send a command to Redis with redis-cli, and return the reply. Raise CommandFailed on an error or no reply.
 
         `secret`, if given, is the command's last argument. It is passed on stdin, to keep it out of the process list.
         """
         options = ("-s", SOCKET_FILE, "--user", QUORATE_ACL_USER, *(("-x",) if secret else ()))
-        return await self._run_client((*options, *command), self._own_password, secret)
+        reply = await self._run_client((*options, *command), self._own_password, secret)
+        self.responded_s = unfrozen_time_s()
+        return reply
+
+    async def log_in_as_client(self) -> None:
+        """Send PING on a new connection, with the user and password of clients. May raise CommandFailed."""
+        reply = await self._run_client(("-s", SOCKET_FILE, "PING"), self._started_with)
+        if reply.strip() != "PONG":  # after a failed login, the client prints an error and continues
+            raise CommandFailed(" ".join(reply.split()))
 
     async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
         call = shell_command(SEND_COMMAND_SCRIPT, self.settings.data_directory, *arguments)
@@ -337,26 +362,6 @@ class Server:
                     await self.send(*state.store_command())
                 finally:
                     await self.send("CONFIG", "SET", *limits)
-
-    async def offsets(self) -> RedisState:
-        """Return the replication offsets, without the stamp. Safe beside other calls. May raise CommandFailed."""
-        state = parse_state(f"{'0' * 32} 0 0\n{await self.send(*INFO_COMMAND)}")
-        if state is None:
-            raise CommandFailed("INFO lacks the replication offsets")
-        return state
-
-    async def refuse_writes(self, refuses: bool) -> None:
-        """Make the server refuse the writes of clients, or accept them again. May raise CommandFailed."""
-        async with self._limits_lock:
-            if refuses:
-                if not self._before_refusal:
-                    self._context.log("refusing writes, because no replica confirms them", level="warning")
-                    self._before_refusal = (await self.send("CONFIG", "GET", *REFUSING_SETTINGS)).split()
-                await self.send("CONFIG", "SET", *(word for pair in REFUSING_SETTINGS.items() for word in pair))
-            elif self._before_refusal:
-                await self.send("CONFIG", "SET", *self._before_refusal)
-                self._before_refusal = []
-                self._context.log("accepting writes again")
 
     async def kill_script(self) -> None:
         """Kill any long-running client script that makes Redis reply BUSY. As a last resort, restart Redis."""
@@ -419,13 +424,14 @@ class Server:
             self._on_end()
 
 
-def redis_port_checker(settings: Settings) -> PortChecker:
+def redis_port_checker(settings: Settings, *, has_plain_port: bool = True) -> PortChecker:
     """Return a checker for the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": IPV4_WILDCARD, "::*": IPV6_WILDCARD}
     hosts = {word: wildcards.get(word.removeprefix("-"), word.removeprefix("-")) for word in words}
     optional = (host for word, host in hosts.items() if word.startswith("-"))
-    return PortChecker(hosts.values(), settings.port, settings.tls_port, one_per_name=True, optional=optional)
+    ports = (settings.port, settings.tls_port) if has_plain_port else (settings.tls_port,)
+    return PortChecker(hosts.values(), *ports, one_per_name=True, optional=optional)
 
 
 def _client_authentication(certificate: ServerCertificate | None) -> str:
