@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+import json
+
 import pytest
 
+from quorate.model import keys
+from quorate.model.resources.local_state import LocalState, StatePath
 from quorate.node.daemon.api_context import PreflightRunner
 
 DISK = "/var/lib/libvirt/images/mail.img"
@@ -75,12 +80,19 @@ def test_revert_does_not_bring_such_a_service_back(line, nodes, tmp_path):
     assert "local_state_refused" in line("history", "revert", str(deletion), status=2)
 
 
-@pytest.mark.needs("ocf", "redis")
-def test_replicated_redis_agent_needs_an_append_only_file_unless_it_is_a_cache(line, tmp_path):
-    (config := tmp_path / "redis.conf").write_text(f"appendonly no\ninclude {tmp_path}/*.more\n")
-    add = ("--type", "ocf-replicated:heartbeat:redis", f"config={config}", "--no-start", "--ignore-agent")
-    assert "disposable_data=true" in line("add", "keys", *add, status=2)
-    line("add", "cache", *add, "disposable_data=true")
-    assert "redis_agent_not_durable" in line("resource", "set", "cache/server", "disposable_data=false", status=2)
-    (tmp_path / "a.more").write_text('APPENDONLY "yes"\n')
-    line("add", "keys", *add, "port=6380")
+@pytest.mark.slow
+def test_add_reports_data_that_only_the_start_shows_also_as_json(nodes):
+    world = nodes.line.world
+
+    async def run_it():
+        async with asyncio.timeout(60):
+            while not (found := [one.record for one in world.view.resources.values() if one.record.name == "server"]):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+        await world.assign("mail", 1)
+        await world.put((keys.LOCAL_STATE + found[0].id, LocalState(node=1, paths=(StatePath(path=DISK),))))
+        await world.report_states("mail", {"server": "online"})
+
+    owner = asyncio.run_coroutine_threadsafe(run_it(), nodes.line.loop)
+    shown = json.loads(nodes.line.run("add", "mail", "--program", "/bin/sleep 9", "user=root", "--json", status=1))
+    owner.result()
+    assert (shown["outcome"], [one["code"] for one in shown["problems"]]) == ("failed", ["group_has_local_state"])

@@ -278,3 +278,9 @@ async def test_unit_needs_the_paths_of_the_conditions_that_no_drop_in_resets(tmp
     (tmp_path / "drop-in").write_text("\n".join(lines))
     unit = unit_with(FragmentPath=f"{tmp_path}/unit", DropInPaths=f"{tmp_path}/drop-in", Requires="network.target")
     assert failed_checks(await check_requirements(unit)) == ["/missing/data exists"]
+
+
+def test_redis_without_an_append_only_file_is_noted() -> None:
+    commands = ("/bin/redis-server", "/bin/redis-server --appendonly yes")
+    results = check(*(replace(PROGRAM, properties={"command_line": one, "user": USER}) for one in commands))
+    assert [one.lacks_append_only_file for one in results] == [True, False]

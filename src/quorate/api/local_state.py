@@ -20,7 +20,7 @@ from quorate.model.base import decode, encode
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import MAX_REPORTED_PROBLEMS, Problem, Refused
 from quorate.model.records import Put, Write
-from quorate.model.resources.local_state import REPLICATED_REDIS_AGENT, StatePath, can_declare_state
+from quorate.model.resources.local_state import StatePath, can_declare_state
 from quorate.model.resources.node_check import PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.model.resources.node_overrides import effective_values
 from quorate.model.resources.workload import ResourceSpec
@@ -57,10 +57,7 @@ class LocalStateCheck:
 
     async def _local_paths(self, view: ClusterView, spec: ResourceSpec) -> set[StatePath]:
         owners = possible_owners(view, spec.group)
-        if spec.type == REPLICATED_REDIS_AGENT:
-            if spec.disposable_data:
-                return set()
-        elif not may_have_local_state(view, spec) or may_get_unknown_disk(view, spec) or len(owners) < 2:
+        if not may_have_local_state(view, spec) or may_get_unknown_disk(view, spec) or len(owners) < 2:
             return set()
         nodes = sorted(owners & view.authority.up().keys() & view.nodes.keys())
         found = await asyncio.gather(*(self._query(view, spec, node) for node in nodes))
@@ -89,6 +86,5 @@ def _new_settings(view: ClusterView, writes: Sequence[Write]) -> Iterator[tuple[
         if isinstance(write, Put) and write.key.startswith(keys.SPEC_RESOURCE):
             after = decode(write.value, ResourceSpec, write.key)
             before = known.record if (known := view.resources.get(after.id)) is not None else None
-            settings = [one and (one.properties, one.disposable_data) for one in (before, after)]
-            if can_declare_state(after.type) and settings[0] != settings[1]:
+            if can_declare_state(after.type) and (before is None or before.properties != after.properties):
                 yield before, after

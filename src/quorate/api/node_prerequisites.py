@@ -6,12 +6,15 @@ The checks see the writes of the transaction, so they also apply to batches, fil
 from __future__ import annotations
 
 import asyncio
+import functools
 import ipaddress
+import itertools
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.queries.resource_preflight import merge_preflight_results
+from quorate.core.explain.persistence import must_keep_data, persistence_problem
 from quorate.core.placement.replicas import possible_owner_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
@@ -22,6 +25,7 @@ from quorate.model.records import Put, Write
 from quorate.model.resources.node_check import PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.model.resources.node_overrides import effective_values, override_property_name
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.redis_servers import may_run_redis
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.resources.units import unit_name_of_type
 from quorate.model.resources.workload import ResourceSpec
@@ -45,8 +49,11 @@ class PrerequisiteCheck:
         """A command runs again after each conflict. If the nodes were asked each time, it could lose every race."""
 
     async def __call__(self, writes: Sequence[Write]) -> None:
-        """Raise Refused if no node has an interface for a new virtual IP, or a new unit cannot be blocked on a node."""
+        """Raise Refused for a virtual IP without an interface, a unit that a node may start, or a volatile Redis."""
         view, problems = self._context.view, list[Problem]()
+        wanted = functools.cache(
+            lambda: view.copy_with_writes((one.key, one.value if isinstance(one, Put) else None) for one in writes)
+        )
         for write in writes:
             if isinstance(write, Put) and write.key.startswith(keys.SPEC_RESOURCE):
                 spec = decode(write.value, ResourceSpec, write.key)
@@ -55,6 +62,8 @@ class PrerequisiteCheck:
                     problems += self._unit_problems(view, spec)
                 if spec.type == "ip_address" and (before is None or _interface(before.record) != _interface(spec)):
                     problems += await self._address_problems(view, spec)
+                if may_run_redis(spec.type, spec.properties):
+                    problems += await self._persistence_problems(wanted(), before.record if before else None, spec)
             if len(problems) >= MAX_REPORTED_PROBLEMS:
                 break
         if problems:
@@ -70,12 +79,33 @@ class PrerequisiteCheck:
         if unblocked:
             yield error("unit_node_down", where="type", override=self._override, unit=unit, nodes=join_names(unblocked))
 
+    async def _persistence_problems(
+        self, view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec
+    ) -> list[Problem]:
+        """What a resource has lacked before is an error of the status, but must not block other changes."""
+        settings = [one and (one.properties, must_keep_data(view, one)) for one in (before, spec)]
+        if settings[0] == settings[1] or not (nodes := await self._volatile_nodes(view, spec)):
+            return []
+        is_known = before is not None and await self._volatile_nodes(view, before)
+        return [] if is_known else [persistence_problem(view, spec, nodes)]
+
+    async def _volatile_nodes(self, view: ClusterView, spec: ResourceSpec) -> list[int]:
+        async def is_volatile(node: int) -> bool:
+            values = effective_values(spec.properties, str(node))
+            request = PreflightRequest(type=spec.type, stored_properties=values, checks_persistence=True)
+            return (response := await self._query(node, request)) is not None and response.lacks_append_only_file
+
+        owners = possible_owner_nodes(view, spec) if must_keep_data(view, spec) else ()
+        nodes = [node for node in owners if node in view.authority.up()]
+        return list(itertools.compress(nodes, await asyncio.gather(*map(is_volatile, nodes))))
+
     async def _address_problems(self, view: ClusterView, spec: ResourceSpec) -> list[Problem]:
         nodes = [node for node in possible_owner_nodes(view, spec) if node in view.authority.up()]
         values = {node: effective_values(_interface(spec), str(node)) for node in nodes}
         if any(_has_interface(view, node, own) for node, own in values.items()):
             return []
-        results = await asyncio.gather(*(self._query(node, own) for node, own in values.items()))
+        requests = {node: self._request({**own, "probe_timeout_ms": 0}) for node, own in values.items()}
+        results = await asyncio.gather(*itertools.starmap(self._query, requests.items()))
         responses = dict(zip(nodes, results, strict=True))
         asked = ResourcePreflightRequest(type=spec.type, possible_owners=tuple(map(str, spec.possible_owners)))
         found = merge_preflight_results(self._context, asked, self._request(spec.properties), responses)
@@ -90,8 +120,7 @@ class PrerequisiteCheck:
         assert manifest is not None, "the type is built in"
         return PreflightRequest(type=manifest.name, stored_properties=resolve_properties(manifest, values))
 
-    async def _query(self, node: int, values: Mapping[str, PropertyValue]) -> PreflightResult | None:
-        request = self._request({**values, "probe_timeout_ms": 0})
+    async def _query(self, node: int, request: PreflightRequest) -> PreflightResult | None:
         if (key := (node, encode(request))) not in self._responses:
             call = internal_api.RUN_NODE_PREFLIGHT(str(node), body=request)
             self._responses[key] = await (

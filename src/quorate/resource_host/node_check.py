@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Final, NoReturn, override
 
+from quorate.adapters import systemd
 from quorate.adapters.disk_ids import is_volume_group_name, read_physical_volumes
 from quorate.adapters.file_systems import device_number
 from quorate.adapters.kernel.address_probe import AddressProber
@@ -22,6 +23,7 @@ from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import SAME_DISK_CHECK_CODE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.units import unit_name_of_type
 from quorate.model.security.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import VirtualIpManager
@@ -30,6 +32,7 @@ from quorate.resource_host.facilities.mounts import resolve_mount_source
 from quorate.resource_host.facilities.units import SystemdUnitManager
 from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.resources import UnknownType, find_type
+from quorate.resources.redis.foreign_configuration import lacks_append_only_file
 from quorate.sdk.facilities import Processes
 from quorate.sdk.memory import (
     MemoryAuthority,
@@ -117,7 +120,17 @@ async def _find_same_disks(request: PreflightRequest) -> PreflightResult:
     return PreflightResult(checks=tuple(checks))
 
 
+async def _check_persistence(request: PreflightRequest) -> PreflightResult:
+    command = ""
+    if unit := unit_name_of_type(request.type):
+        with contextlib.suppress(systemd.SystemdFailed):  # other checks report a unit that cannot be used
+            command = (await systemd.show_unit_properties(unit, "ExecStart"))["ExecStart"]
+    return PreflightResult(lacks_append_only_file=lacks_append_only_file(request.type, request.properties, command))
+
+
 async def _run_checks(request: PreflightRequest) -> PreflightResult:
+    if request.checks_persistence:
+        return await _check_persistence(request)
     if request.other_disks:
         return await _find_same_disks(request)
     try:

@@ -375,7 +375,7 @@ SERVICES: Final = (
     refused(
         "volatile",
         "--type ocf-replicated:heartbeat:redis config=/etc/redis/redis.conf port=6380",
-        "redis_agent_not_durable",
+        "redis_not_durable",
     ),
     refused("local-agent", "--agent heartbeat:mysql", ON_OWN_DISK),
     refused("local-box", "--container localhost/box:1.4 volumes=/srv/image:/data", ON_OWN_DISK, setup=IMAGE),

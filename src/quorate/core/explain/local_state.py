@@ -10,7 +10,7 @@ from quorate.core.placement.local_state import StrandedState, describe_paths, st
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, error
-from quorate.model.resources.local_state import REPLICATED_REDIS_AGENT, StatePath, summarize_paths
+from quorate.model.resources.local_state import StatePath, summarize_paths
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 
 
@@ -28,8 +28,6 @@ def _disposable_setting(spec: ResourceSpec, paths: Iterable[StatePath]) -> str:
 def refusal(view: ClusterView, spec: ResourceSpec, paths: tuple[StatePath, ...]) -> Problem:
     """Return the error that refuses a resource because it would keep its data in `paths` of its owner."""
     name, setting = view.full_name(spec), _disposable_setting(spec, paths)
-    if spec.type == REPLICATED_REDIS_AGENT:
-        return error("redis_agent_not_durable", where=f"resource.{name}", resource=name)
     return error(
         "local_state_refused", where=f"resource.{name}", resource=name, paths=describe_paths(paths), setting=setting
     )

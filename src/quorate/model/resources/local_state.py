@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.model.base import Value
+from quorate.model.resources.redis_servers import REDIS_AGENT
 from quorate.model.resources.units import unit_name_of_type
 
 MAX_STATE_PATHS: Final = 50
@@ -19,8 +20,6 @@ DATA_PARAMETER_BY_AGENT: Final = {
     "ocf:heartbeat:pgsql": ("pgdata", "/var/lib/pgsql/data"),
 }
 """The parameter that names the data of an agent's service, and its default."""
-REDIS_AGENT: Final = "ocf:heartbeat:redis"
-REPLICATED_REDIS_AGENT: Final = "ocf-replicated:heartbeat:redis"
 _SYSTEM_DIRECTORY_DEPTH: Final = 2
 _TRANSIENT_DIRECTORIES: Final = (
     *("/proc", "/run", "/sys", "/tmp", "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp"),  # noqa: S108
@@ -57,7 +56,7 @@ class LocalState(Value, frozen=True, kw_only=True):
 
 def can_declare_state(type_name: str) -> bool:
     """Return True if the data of such a resource can be found before it runs."""
-    types = {"container", "virtual_machine", REDIS_AGENT, REPLICATED_REDIS_AGENT, *DATA_PARAMETER_BY_AGENT}
+    types = {"container", "virtual_machine", REDIS_AGENT, *DATA_PARAMETER_BY_AGENT}
     return type_name in types or bool(unit_name_of_type(type_name))
 
 

@@ -60,6 +60,10 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     """In a readiness check: what a program has printed. Unlike `reason`, it is shown only to operators."""
     file: str = ""
     """In a readiness check: the path of a program or file that should be the same on all possible owners."""
+    version: str = ""
+    """In a readiness check: if set, `file` is only a name, such as `the image shop:1.4`, and this text is compared."""
+    version_s: int = 0
+    """The Unix time at which `version` was made."""
     peer: str = ""
     """In a readiness check: the node that a failure counts against, if it is another one."""
 
@@ -81,6 +85,8 @@ class PreflightResult(Value, frozen=True, kw_only=True):
     """Why the node could not load or check the resource type. Empty if it could."""
     local_state: tuple[StatePath, ...] = ()
     """The response to `PreflightRequest.finds_state`."""
+    lacks_append_only_file: bool = False
+    """The response to `PreflightRequest.checks_persistence`."""
 
 
 class PreflightRequest(Value, frozen=True, kw_only=True):
@@ -102,6 +108,8 @@ class PreflightRequest(Value, frozen=True, kw_only=True):
     """If true, the node only reports where on its own disk the resource would keep data."""
     ignored_paths: tuple[str, ...] = ()
     """The paths that `finds_state` leaves out."""
+    checks_persistence: bool = False
+    """If true, the node only reports whether the resource would run a Redis without an append-only file."""
 
     def __post_init__(self) -> None:
         set_frozen_field(self, "stored_properties", with_stored_names(self.type, self.stored_properties))

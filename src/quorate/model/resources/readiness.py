@@ -53,6 +53,8 @@ class ResourceReadiness(Value, frozen=True, kw_only=True):
     """The users that own files on a mounted file system, each with its id as `UID:GID`."""
     was_running: bool = False
     """True if a check has failed while the resource ran on the node. That the resource runs then disproves nothing."""
+    lacks_append_only_file: bool = False
+    """True if the resource runs a Redis without that file. This is no finding, because the resource would start."""
 
 
 class ReadinessStatus(Value, frozen=True, kw_only=True):

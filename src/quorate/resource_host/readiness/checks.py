@@ -42,6 +42,7 @@ from quorate.resource_host.readiness.units import Unit, check_requirements, read
 from quorate.resource_host.type_code import call_type_method, sanitize_report_text
 from quorate.resources import UnknownType, canonical_built_in_name, find_type
 from quorate.resources.program_checks import check_program
+from quorate.resources.redis.foreign_configuration import lacks_append_only_file
 from quorate.resources.server_ports import try_bind
 from quorate.runtime import file_status
 from quorate.sdk.facilities import CannotStart, Program
@@ -138,7 +139,12 @@ async def _check(request: ReadinessRequest, batch: ReadinessBatch) -> _Checked:
         if one.not_checked or not one.passed
     )
     owners = _file_owners(request.mount_point) if request.is_running and request.mount_point else {}
-    result = ResourceReadiness(findings=tuple(findings)[:MAX_REPORTED_CHECKS], file_owners=owners)
+    exec_start = unit.settings["ExecStart"] if unit is not None else ""
+    result = ResourceReadiness(
+        findings=tuple(findings)[:MAX_REPORTED_CHECKS],
+        file_owners=owners,
+        lacks_append_only_file=lacks_append_only_file(request.type, request.properties, exec_start),
+    )
     is_missing = any(not one.passed for one in checks if one.code in {"unit_exists", "unit_usable", "type_usable"})
     return _Checked(result, None if is_missing else _selection(request, checks, unit, batch.moving_paths))
 
@@ -146,14 +152,17 @@ async def _check(request: ReadinessRequest, batch: ReadinessBatch) -> _Checked:
 def _selection(
     request: ReadinessRequest, checks: Sequence[NodeCheck], unit: Unit | None, moving_paths: Sequence[str]
 ) -> FileSelection | None:
-    programs = () if request.has_node_values else tuple(dict.fromkeys(one.file for one in checks if one.file))
+    compared = () if request.has_node_values else [one for one in checks if one.file]
+    programs = tuple(dict.fromkeys(one.file for one in compared if not one.version))
+    versions = {one.file: (one.version, one.version_s) for one in compared if one.version}
     paths = (
         *(path for one in request.config_paths for path in _expanded(one) or [one]),
         *(unit.files if unit is not None else ()),
     )
     unit_file, user = (unit.settings["FragmentPath"], unit.settings["User"]) if unit is not None else ("", "")
     excluded = (*request.config_paths_excluded, *moving_paths)
-    return FileSelection(programs, unit_file, paths, excluded, user) if programs or paths else None
+    selection = FileSelection(programs, unit_file, paths, excluded, user, versions)
+    return selection if programs or paths or versions else None
 
 
 def _expanded(pattern: str) -> list[str]:

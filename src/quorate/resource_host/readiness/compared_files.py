@@ -53,11 +53,16 @@ class FileSelection(LocalValue):
     """Paths and shell patterns."""
     user: str = ""
     """The user of the unit."""
+    versions: Mapping[str, tuple[str, int]] = {}
+    """The version and its Unix time of each item that is no file, by name."""
 
 
 def compare(selection: FileSelection, packages: Mapping[str, Package], key: bytes) -> dict[str, ComparedItem]:
     """Return the digest of each file and package, by name. May raise TooManyFiles."""
-    found = dict[str, ComparedItem]()
+    found = {
+        printable_text(name): ComparedItem(digest=_digest(key, name, version.encode()), changed_s=made_s)
+        for name, (version, made_s) in selection.versions.items()
+    }
     roots = [*selection.paths, *(path for path in selection.programs if path not in packages)]
     for path in (*selection.programs, selection.unit_file):
         if (package := packages.get(path)) is not None and not _is_excluded(path, selection.excluded):

@@ -6,34 +6,26 @@ import contextlib
 import re
 import shlex
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
-from quorate.files.paths import read_head
 from quorate.model.resources.local_state import (
     DATA_PARAMETER_BY_AGENT,
-    REDIS_AGENT,
-    REPLICATED_REDIS_AGENT,
     StatePath,
     is_in_transient_directory,
     is_transient,
     is_within,
 )
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.redis_servers import REDIS_AGENT
 from quorate.model.resources.units import unit_name_of_type
 from quorate.resources import container_volumes, domain_definition
-from quorate.runtime import file_status
+from quorate.resources.redis.foreign_configuration import agent_directives
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
 
 PODMAN_TIMEOUT_S: Final = 5.0
 STATE_DIRECTORY: Final = "/var/lib"
-_REDIS_CONFIGURATIONS: Final = ("/etc/redis.conf", "/etc/redis/redis.conf")
-"""Where the agent looks by default."""
-_REDIS_DUMP: Final = "/dump.rdb"
-_MAX_CONFIGURATION_BYTES: Final = 1 << 20
-_MAX_INCLUDE_DEPTH: Final = 3
 _UNIT_PROPERTIES: Final = (
     "StateDirectory",
     "DynamicUser",
@@ -57,33 +49,13 @@ async def declared_state(type_name: str, values: Mapping[str, PropertyValue]) ->
     elif type_name in DATA_PARAMETER_BY_AGENT:
         name, default = DATA_PARAMETER_BY_AGENT[type_name]
         found.append(_declared(str(values.get(name) or default)))
-    elif type_name in {REDIS_AGENT, REPLICATED_REDIS_AGENT}:
-        settings = await in_thread(_redis_settings, str(values.get("config") or ""))
-        if type_name == REDIS_AGENT:
-            found.append(_declared(settings.get("dir", "")))
-        elif settings and settings.get("appendonly", "").lower() != "yes":
-            # Replicas bring the data to the next node. But a primary that is alone has its writes only in memory.
-            found.append(_declared(_REDIS_DUMP))
+    elif type_name == REDIS_AGENT:
+        found.append(_declared((await in_thread(agent_directives, values) or {}).get("dir", "")))
     return [one for one in found if one.path.startswith("/") and not is_in_transient_directory(one.path)]
 
 
 def _declared(path: str) -> StatePath:
     return StatePath(path=path.rstrip("/"), evidence="declared")
-
-
-def _redis_settings(config: str, depth: int = 0) -> dict[str, str]:
-    """Return the last value of each directive in a configuration of Redis; nothing if it cannot be read."""
-    found = dict[str, str]()
-    for path in [config] if config else _REDIS_CONFIGURATIONS:
-        with contextlib.suppress(OSError):
-            text = read_head(path, _MAX_CONFIGURATION_BYTES).decode(errors="replace")
-            for name, value in re.findall(r"""(?m)^\s*([\w-]+)[ \t]+["']?(.*?)["']?\s*$""", text):
-                found[name.lower()] = value
-                is_included = name.lower() == "include" and depth < _MAX_INCLUDE_DEPTH
-                for other in sorted(file_status.glob(Path("/"), value.lstrip("/"))) if is_included else ():
-                    found |= _redis_settings(str(other), depth + 1)
-            break
-    return found
 
 
 def unit_state(settings: Mapping[str, str]) -> Iterator[StatePath]:

@@ -27,6 +27,7 @@ from quorate.model.resources.local_state import (
     is_transient,
     is_within,
 )
+from quorate.model.resources.redis_servers import REDIS_PROGRAMS
 from quorate.model.text.formatting import printable_text
 
 MAX_VISITED_FILES: Final = 1000
@@ -34,8 +35,6 @@ STOP_WINDOW_S: Final = 300.0
 """A database writes its files when it stops. Much older ones are left from the installation."""
 _RUNTIME_DIRECTORIES: Final = (CONTAINER_STORAGE, "/var/lib/quorate")
 """Podman and Quorate keep their own records there. A container's volumes are found by its declarations."""
-_SERVERS_THAT_SAVE_IN_THEIR_DIRECTORY: Final = frozenset({"keydb-server", "redis-server", "valkey-server"})
-"""They open their dump only while they save it, which may be an hour after a write."""
 
 
 class StateSearch:
@@ -156,10 +155,11 @@ class StateSearch:
 
 
 def _save_directory(pid: int) -> str:
+    """Return where a Redis saves its dump. It opens the file only then, which may be an hour after a write."""
     with contextlib.suppress(OSError):
         process = Path(f"/proc/{pid}")
         name = (process / "comm").read_bytes().decode(errors="replace").strip()
-        if name in _SERVERS_THAT_SAVE_IN_THEIR_DIRECTORY and (process / "root/etc").samefile("/etc"):
+        if name in REDIS_PROGRAMS and (process / "root/etc").samefile("/etc"):
             directory = str((process / "cwd").readlink())
             return "/dump.rdb" if directory == "/" else directory
     return ""
