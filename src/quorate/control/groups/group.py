@@ -28,6 +28,7 @@ from quorate.control.planner import change_object, describe_properties, rename_o
 from quorate.control.rules.requirements import group_locked_problems, resource_start_problems
 from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_reports
+from quorate.core.failover.unreadable import unreadable_assignments
 from quorate.core.fencing.required_proof import unfenced_primaries
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import (
@@ -148,7 +149,7 @@ def start_group(
         view.instances.get(spec.id, ())
     )
     is_started = intent.persistent_state and not intent.own_states and state_of_group(view, spec.id) == "online"
-    if is_started and is_whole and not past_failures(view, spec.id):
+    if is_started and is_whole and not past_failures(view, spec.id) and not unreadable_assignments(view, spec.id):
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
         intent,
@@ -228,7 +229,7 @@ def stop_group(
         return stop_instance(view, *instance, change_context)
     spec = find_or_refuse(find_group, view, name)
     intent = view.intent(spec.id)
-    if not should_group_be_online(intent) and intent.move is None:
+    if not should_group_be_online(intent) and intent.move is None and not unreadable_assignments(view, spec.id):
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
     problems += [] if force else clone_dependent_problems(view, spec, spec.name)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.lookup import guard_desired_state, guard_group
+from quorate.core.failover.unreadable import restored_assignment, unreadable_assignments
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
@@ -16,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.records import Guard, Put, unchanged_guard
+from quorate.model.records import Delete, Guard, Put, Write, unchanged_guard
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
@@ -39,11 +40,18 @@ def change_group_intent(
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _anti_affinity_guards(view, view.groups[group].record) if verb == "online" else ()
-    other_writes: tuple[Put, ...] = ()
+    other_writes: tuple[Write, ...] = ()
     if verb == "online" and view.groups[group].record.demand:
         # Any assignment, and any other such start, could take the same capacity. They all rewrite this key.
         other_guards += (unchanged_guard(keys.ASSIGNMENT_WRITE_GUARD, view.last_assigned),)
         other_writes = (Put(keys.ASSIGNMENT_WRITE_GUARD, b"{}"),)
+    for own in unreadable_assignments(view, group) if verb in {"online", "offline"} and kind == "group" else ():
+        key, restored = keys.ASSIGNMENT + own, restored_assignment(view, own, change_context.at_s)
+        reports = (
+            unchanged_guard(keys.group_status_key(node, own), view.facts.get((node, own))) for node in view.nodes
+        )
+        other_guards += (unchanged_guard(key, view.assignments.get(own)), *reports)
+        other_writes += (put(key, restored) if restored is not None else Delete(key),)
     if instance_node(group):  # only these requests can be about a single instance
         stored = view.intent(strip_instance_suffix(group))
         others = {

@@ -35,21 +35,17 @@ def confirm_node_off(
     `reachable` are the nodes from which the local node currently receives heartbeats.
     """
     node = find_or_refuse(find_node, view, name)
+    if keys.member_key(node.node) in view.authority.corrupt:
+        return _replace_unreadable_record(view, node, request, reachable, change_context)
     member = view.authority.members.get(node.node)
     record = member.record if member is not None else None
     done = ChangeResult(id=str(node.node), name=node.name)
     waits = bool(groups_needing_fencing(view, node.node))
     if member is None or record is None or (record.state != "up" and not waits):
         return no_change(replace(done, changed=False))  # nothing waits for this confirmation
-    problems: list[Problem] = []
-    if request.name.casefold() != node.name.casefold():
-        problems.append(error("name_differs", where="name", given=quote_name(request.name), node=node.name))
-    problems += _alive_problems(view, node, record, reachable)
-    if problems:
+    if problems := _name_problems(node, request) + _alive_problems(view, node, record, reachable):
         raise Refused(problems)
-    attestation = PowerOffAttestation(
-        kind="confirmed", by=change_context.author, at=change_context.at, reason=change_context.reason
-    )
+    attestation = _attestation(change_context)
     if record.state == "down":  # the node's lease expired, but groups require a stronger proof
         wanted = replace(record, proof="confirmed", attestation=attestation)
         detail = f"incarnation {record.incarnation}, already declared down"
@@ -62,6 +58,42 @@ def confirm_node_off(
         (unchanged_guard(keys.member_key(node.node), member),), (put(keys.member_key(node.node), wanted),), done
     )
     return with_audit(change, change_context, "confirm-off", "node", detail)
+
+
+def _replace_unreadable_record(
+    view: ClusterView,
+    node: NodeSpec,
+    request: ConfirmPowerOffRequest,
+    reachable: frozenset[int],
+    change_context: ChangeContext,
+) -> Transaction[ChangeResult]:
+    """No node can suspect this one or declare it down, so the command writes the whole record."""
+    heard = [error("node_is_heard", where="node", node=node.name)] if is_heard(view, node.node, reachable) else []
+    if problems := _name_problems(node, request) + heard:
+        raise Refused(problems)
+    key, cached = keys.member_key(node.node), view.authority.members.get(node.node)
+    down = MemberRecord(
+        node=node.node,
+        state="down",
+        incarnation=cached.record.incarnation if cached is not None else "",
+        proof="confirmed",
+        attestation=_attestation(change_context),
+        at_s=change_context.at_s,
+    )
+    done = ChangeResult(id=str(node.node), name=node.name)
+    change = Transaction((unchanged_guard(key, cached),), (put(key, down),), done)
+    return with_audit(change, change_context, "confirm-off", "node", "its member record was unreadable")
+
+
+def _attestation(change_context: ChangeContext) -> PowerOffAttestation:
+    author, at, reason = change_context.author, change_context.at, change_context.reason
+    return PowerOffAttestation(kind="confirmed", by=author, at=at, reason=reason)
+
+
+def _name_problems(node: NodeSpec, request: ConfirmPowerOffRequest) -> list[Problem]:
+    if request.name.casefold() == node.name.casefold():
+        return []
+    return [error("name_differs", where="name", given=quote_name(request.name), node=node.name)]
 
 
 def _alive_problems(

@@ -47,6 +47,7 @@ from quorate.control.rules.placement_warnings import violated_placement_warnings
 from quorate.core.alerts.local_alerts import receiver_filter_problems
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.local_state import group_state_problems, local_state_problems
+from quorate.core.explain.persistence import persistence_problems
 from quorate.core.explain.placement_cause import describe_down_cause
 from quorate.core.explain.remedies import (
     is_admission_refused,
@@ -105,10 +106,13 @@ from quorate.core.timings.timing_advice import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
 from quorate.core.view.reasons import node_name
+from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, to_property_values
 from quorate.model.problems import Problem, Severity, error, warning
+from quorate.model.resources.clones import strip_instance_suffix
 from quorate.model.resources.database_jobs import substitute_group_name
+from quorate.model.resources.workload import should_group_be_online
 from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
@@ -226,7 +230,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.cluster is not None:
         backup_status = view.backup.record if view.backup is not None else BackupStatus()
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
-    found += checkpoint_save_errors(view) + local_state_problems(view)
+    found += checkpoint_save_errors(view) + local_state_problems(view) + persistence_problems(view)
     found += etcd_member_problems(view)
     for node in outdated_members(view):
         name = node_name(view, node)
@@ -243,7 +247,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += unset_lease_warnings(view)
     found += _network_problems(view)
     for key, why in sorted((view.corrupt | view.authority.corrupt).items()):
-        found.append(error("record_damaged", where=key, record=key, why=why))
+        found.append(error("record_damaged", where=key, record=key, why=why, steps=_repair_steps(view, key)))
     found += _forecast_problems(view, context.wall_time_s())
     found += pending_fencing_problems(view)
     found += fence_secret_warnings(view) + untested_device_warnings(view) + emergency_problems(view)
@@ -429,3 +433,13 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
     if is_quarantine_overridden(view, node, wall_s):
         return warning("quarantine_suspended", where=where, node=name, times=times, until=until, steps=steps)
     return warning("node_quarantined", where=where, node=name, times=times, until=until, steps=steps)
+
+
+def _repair_steps(view: ClusterView, key: str) -> str:
+    group = view.groups.get(strip_instance_suffix(key.removeprefix(keys.ASSIGNMENT)))
+    if key.startswith(keys.ASSIGNMENT) and group is not None:
+        verb = "start" if should_group_be_online(view.intent(group.record.id)) else "stop"
+        return f"restore it from the reports of the nodes: quorate group {verb} {shlex.quote(group.record.name)}"
+    for name in (known.record.name for node, known in view.nodes.items() if keys.member_key(node) == key):
+        return f"power {name} off, run quorate node confirm-off {shlex.quote(name)}, and start it again"
+    return "restore a backup: quorate cluster restore FILE"

@@ -1,7 +1,8 @@
 """Keep a group out of all decisions while a record about it cannot be decoded.
 
 The cache lacks such a record, or has an older value. A transaction that guards it would never commit, and would take
-the decisions about other groups with it. Overwriting it is no remedy: it may say that the group runs somewhere.
+the decisions about other groups with it. The cluster does not overwrite it by itself: it may say that the group
+runs somewhere. An administrator's `group start` or `group stop` restores an assignment.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from quorate.core.failover.decision import DecisionResult
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.resources.clones import strip_instance_suffix
-from quorate.model.resources.workload import Reason
+from quorate.model.resources.workload import Assignment, Reason
 
 
 def unreadable_record_wait(view: ClusterView, group: str, nodes: Iterable[int] = ()) -> DecisionResult | None:
@@ -37,3 +38,25 @@ def without_unreadable(view: ClusterView, result: DecisionResult) -> DecisionRes
     """Return `result`, or a wait if one of its decisions, such as a preemption, depends on an unreadable record."""
     waits = (unreadable_record_wait(view, one.assignment.group, one.guarded_nodes) for one in result.decisions)
     return next(filter(None, waits), result)
+
+
+def unreadable_assignments(view: ClusterView, group: str) -> list[str]:
+    """Return the ids of the group and of its instances whose assignments cannot be decoded."""
+    found = (key.removeprefix(keys.ASSIGNMENT) for key in view.corrupt if key.startswith(keys.ASSIGNMENT))
+    return sorted(own for own in found if strip_instance_suffix(own) == group)
+
+
+def restored_assignment(view: ClusterView, group: str, wall_s: float) -> Assignment | None:
+    """Return an assignment for the node that was the last to have the group; None if no node has had it.
+
+    Every owner reports the number of its assignment, so only the node with the highest one can run the group. If that
+    node is lost, the usual failover follows, with the proof that the group requires.
+    """
+    owners = [(status.number, node, status.incarnation) for node, status in view.group_statuses(group)]
+    if (cached := view.assignments.get(group)) is not None:
+        owners.append((cached.record.number, cached.record.owner, cached.record.incarnation))
+    if not owners:
+        return None
+    _, owner, incarnation = max(owners)
+    number = view.position.revision + 1  # it exceeds all earlier numbers, also those that nobody has reported
+    return Assignment(group=group, owner=owner, incarnation=incarnation, number=number, cause="created", at_s=wall_s)
