@@ -5,6 +5,7 @@ Associated data binds each ciphertext to its object, so a copy in another object
 
 from __future__ import annotations
 
+import contextlib
 import hmac
 import os
 from collections.abc import Callable
@@ -59,6 +60,19 @@ class Keyring:
     def checkpoint_keys(self) -> list[bytes]:
         """Derive the keys that encrypt saved resource files (checkpoints), newest first. May raise DecryptionError."""
         return [derive_checkpoint_key(key) for _, key in reversed(self._keys())]
+
+    def seal_checkpoint(self, packed: bytes, location: str) -> tuple[str, bytes]:
+        """Return a keyed digest of a checkpoint's files, and their ciphertext. May raise DecryptionError."""
+        key = self.checkpoint_keys()[0]
+        return keyed_digest(key, packed), seal(key, packed, location)
+
+    def open_checkpoint(self, content: bytes, location: str) -> bytes:
+        """Return the decrypted files of a checkpoint. May raise DecryptionError."""
+        *newer, oldest = self.checkpoint_keys()
+        for key in newer:
+            with contextlib.suppress(DecryptionError):
+                return decrypt(key, content, location)
+        return decrypt(oldest, content, location)
 
     def check(self) -> None:
         """Check that the keys can be read and used. May raise DecryptionError."""

@@ -29,6 +29,14 @@ class SecretKeys(Protocol):
         """Return the newest key's name, and a key derived from it for file digests. May raise DecryptionError."""
         ...
 
+    def seal_checkpoint(self, packed: bytes, location: str) -> tuple[str, bytes]:
+        """Return a keyed digest of a checkpoint's files, and their ciphertext. May raise DecryptionError."""
+        ...
+
+    def open_checkpoint(self, content: bytes, location: str) -> bytes:
+        """Return the decrypted files of a checkpoint. May raise DecryptionError."""
+        ...
+
     def open(self, secret: Secret, location: str) -> PropertyValue:
         """Return the decrypted value of a secret. May raise DecryptionError."""
         ...

@@ -9,6 +9,7 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, cluster_spec, faces_world
 
+from quorate.adapters import encryption
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster import fence_devices as fencing
@@ -28,6 +29,7 @@ from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.model.records import Put
+from quorate.node.tasks.resources.checkpoint_store import read_stored_checkpoint
 from quorate.schema.fencing import NewFenceDevice
 from quorate.schema.resources import NewCheckpoint
 
@@ -193,6 +195,35 @@ async def test_restore_in_another_cluster_reports_secret_checkpoints_as_left_out
     answer = await restore(world, RestoreRequest(archive=archive, force=True), "ann", "")
     assert [problem.code for problem in answer.problems if "key" in problem.what] == ["checkpoint_sealed"]
     assert len(world.view.checkpoints) == 1
+
+
+@pytest.mark.parametrize("has_passphrase", [True, False])
+async def test_private_files_reach_another_cluster_only_with_the_passphrase(world, has_passphrase) -> None:
+    def keyring():
+        return encryption.keyring_from_text(encryption.generate_key().decode())
+
+    await add(world)
+    (spec,), files, passphrase = (known.record for known in world.view.resources.values()), bytes(1_500_000), keyring()
+    own = spec.id, spec.checkpoints[0].id
+    _, content = world.secret_keys.seal_checkpoint(files, "/".join(own))
+    await world.put((keys.checkpoint_key(*own), CheckpointState(chunks=2, size_bytes=len(content), is_private=True)))
+    for number, chunk in enumerate((content[: 1 << 20], content[1 << 20 :])):
+        await world.store.commit((), [Put(keys.checkpoint_chunk_key(*own, "a", number), chunk)])
+    archive = (await take_backup(world, "ann", "", encryption.new_scrypt_parameters(), passphrase)).archive
+    await run(world, lambda v, o: groups.delete_group(v, "web", o, with_resources=True))
+    await world.put((keys.SPEC_CLUSTER, replace(cluster_spec(), id="another")))
+    world.signer._file_paths.secret_keys.write_bytes(encryption.generate_key())
+    request = RestoreRequest(archive=archive, force=True)
+    with pytest.raises(Refused, match="cannot be decrypted with this passphrase"):
+        await restore(world, request, "ann", "", keyring())
+
+    answer = await restore(world, request, "ann", "", passphrase if has_passphrase else None)
+
+    assert ("checkpoint_sealed" in {problem.code for problem in answer.problems}) != has_passphrase
+    stored = await read_stored_checkpoint(world.store, *own)
+    assert (stored.content and world.secret_keys.open_checkpoint(stored.content, "/".join(own))) == (
+        files if has_passphrase else b""
+    )
 
 
 async def test_restore_adds_deleted_fence_devices_and_removes_new_ones(world: NodeInMemory) -> None:

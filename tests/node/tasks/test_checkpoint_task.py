@@ -406,3 +406,20 @@ async def test_last_save_tells_whether_it_has_failed(
         monkeypatch.setattr(checkpoint_keeper, "FINAL_SAVE_TIMEOUT_S", 0.2)
         here.keeper._writer._store = Failing()
     assert await here.keeper.save_last_changes(here.spec) == ("" if fault == "none" else str(path))
+
+
+@pytest.mark.parametrize(("mode", "is_in_clear"), [(0o644, True), (0o640, False)])
+async def test_file_that_not_all_may_read_is_encrypted(world, tmp_path, mode, is_in_clear) -> None:
+    first = await owner(world, path := tmp_path / "key")
+    path.write_text("the private key")
+    path.chmod(mode)
+    await first.bring_online(1)
+    await first.check()
+    (state,) = (known.record for known in world.view.checkpoints.values())
+    stored = await read_stored_checkpoint(world.store, first.spec.id, first.spec.checkpoints[0].id)
+    assert (stored.content == pack_tree(file_trees.read_tree(path, 1 << 20))) == is_in_clear != state.is_private
+    path.unlink()
+    await world.assign("web", 2, number=2)
+    second = await owner(world, path, node=2)
+    await second.bring_online(2)
+    assert second.given[0][1] == "the private key"

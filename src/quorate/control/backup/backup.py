@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.control.backup.checkpoint_keys import checkpoints_for_backup
 from quorate.control.backup.secrets import secrets_for_backup
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit
@@ -23,6 +24,7 @@ from quorate.model.backup.archive import (
     BackupManifest,
     ScryptParameters,
 )
+from quorate.model.backup.checkpoint import PRIVATE_CHECKPOINTS_LEVEL
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import StoreSnapshot
@@ -55,6 +57,8 @@ async def take_backup(
 
     def work() -> BackupArchive:
         items, missing = secrets_for_backup(snapshot.items, context.secret_keys, keys)
+        if keys is not None and cluster.functional_level >= PRIVATE_CHECKPOINTS_LEVEL:
+            items = checkpoints_for_backup(items, context.secret_keys, keys)
         return build_archive(replace(snapshot, items=items), cluster, node, at, author, reason, kdf_parameters, missing)
 
     return await in_thread(work)

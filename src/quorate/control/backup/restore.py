@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from typing import Final, Literal
 
+from quorate.control.backup.checkpoint_keys import restore_checkpoint_keys
 from quorate.control.backup.rebuild import begin_rebuild, hold_for, not_new_problems, require_fence_tests
 from quorate.control.backup.restore_checks import BackupTypes, newer_backup_problems, step_problems
 from quorate.control.backup.restore_contents import BackupContents, read_contents
@@ -90,7 +91,10 @@ async def restore(
     problems += await in_thread(
         lambda: restore_secrets(view, wanted, context.secret_keys, keys, preview=request.preview)
     )
-    problems += _checkpoint_warnings(view, wanted, same_cluster=same)
+    reopened = {own for own, state in wanted.saved.items() if state.needs_passphrase and keys is not None}
+    if keys is not None:
+        problems += await in_thread(restore_checkpoint_keys, wanted, context.secret_keys, keys)
+    problems += _drop_sealed_checkpoints(view, wanted, reopened, same_cluster=same)
     problems += [] if request.confirmed or request.force else _other_nodes_up_problems(context)
     checking = new_change_context(context, author, reason, preview=True)
     types, specs, faults = await in_thread(_check, view, wanted, checking)
@@ -134,7 +138,7 @@ async def restore(
         if request.rebuild or (not same and wanted.of(FENCE_DEVICE)):
             await execute(context, require_fence_tests, new_change_context(context, author, reason))
         await _take_offline(context, previous, author, reason or "restore of a backup")
-        await _restore_checkpoint_files(context, wanted, same_cluster=same)
+        await _restore_checkpoint_files(context, wanted)
         for parts in range(MAX_RESTORE_BATCHES):
             done = await execute(context, command, new_change_context(context, author, reason))
             if not done.items:
@@ -244,25 +248,30 @@ async def _restore_desired_state(
 
 # Restore checkpoint files from a backup. The files are written before the specs of the
 # resources that use them, so if a restore is interrupted between the two steps, the next restore repeats both. If a
-# resource already matches the backup, its files are not restored, because the current ones are newer. Files of secret
-# checkpoints are encrypted for their own cluster, so they are not restored into another one.
-def _checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
+# resource already matches the backup, its files are not restored, because the current ones are newer. Encrypted files
+# need the passphrase of the backup if it has one, and otherwise the cluster that made it.
+def _drop_sealed_checkpoints(
+    view: ClusterView, wanted: BackupContents, reopened: set[tuple[str, str]], *, same_cluster: bool
+) -> list[Problem]:
     found = []
     for spec, point in _checkpoints_to_restore(view, wanted):
-        if point.secret and not same_cluster and (spec.id, point.id) in wanted.saved:
+        if (state := wanted.saved.get((spec.id, point.id))) is None or (spec.id, point.id) in reopened:
+            continue
+        if state.needs_passphrase or ((point.secret or state.is_private) and not same_cluster):
+            del wanted.saved[spec.id, point.id]
             name = wanted.name(spec)
             found.append(warning("checkpoint_sealed", where=name, path=point.path, resource=name))
     return found
 
 
-async def _restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
+async def _restore_checkpoint_files(context: Context, wanted: BackupContents) -> None:
     """Restore the saved files (checkpoints) of each resource that differs from the backup.
 
     The files are written to etcd. May raise TemporarilyRefused or Refused.
     """
     for spec, point in _checkpoints_to_restore(context.view, wanted):
         state = wanted.saved.get((spec.id, point.id))
-        if state is not None and state.chunks and (same_cluster or not point.secret):
+        if state is not None and state.chunks:
             try:
                 await _put(context, wanted, spec, point, state)
             except (StoreUnavailable, StoreAlarm) as problem:

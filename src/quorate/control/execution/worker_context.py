@@ -57,6 +57,12 @@ class _NoKeys(LocalValue):
     def digest_key(self) -> tuple[str, bytes]:
         raise NotImplementedError
 
+    def seal_checkpoint(self, packed: bytes, location: str) -> tuple[str, bytes]:
+        raise NotImplementedError
+
+    def open_checkpoint(self, content: bytes, location: str) -> bytes:
+        raise NotImplementedError
+
     def open(self, secret: Secret, location: str) -> PropertyValue:
         raise NotImplementedError
 

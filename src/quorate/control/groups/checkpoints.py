@@ -56,7 +56,7 @@ def list_checkpoints(context: Context, name: str) -> CheckpointList:
         found.append(
             CheckpointView(
                 path=known.path,
-                secret=known.secret,
+                secret=known.secret or (saved is not None and saved.is_private),
                 saved_at=saved.at if saved is not None else "",
                 saved_by=node_name(view, saved.node) if saved is not None and saved.node else "",
                 size_bytes=saved.size_bytes if saved is not None else 0,

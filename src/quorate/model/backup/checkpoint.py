@@ -12,6 +12,8 @@ from quorate.model.base import Value
 CHECKPOINT_CHUNK_BYTES: Final = 1 << 20
 """The maximum size of one checkpoint chunk in the store. It is below the size limit of a transaction."""
 MAX_CHECKPOINT_KIB: Final = 16 << 10
+PRIVATE_CHECKPOINTS_LEVEL: Final = 6
+"""The functional level from which all nodes know `CheckpointState.is_private` and `needs_passphrase`."""
 
 
 class Checkpoint(Value, frozen=True, kw_only=True):
@@ -20,7 +22,9 @@ class Checkpoint(Value, frozen=True, kw_only=True):
     id: str
     path: str
     secret: bool = False
-    """If true, the content is encrypted at rest and in transit, with a key that only nodes have."""
+    """If true, the content is encrypted at rest and in transit, with a key that only nodes have.
+
+    Otherwise it is encrypted only if some of its files are private."""
 
 
 class CheckpointState(Value, frozen=True, kw_only=True):
@@ -37,6 +41,10 @@ class CheckpointState(Value, frozen=True, kw_only=True):
     digest: str = ""
     """The digest of the file tree. The digest of a secret checkpoint uses a key, so that it reveals nothing of the
     content."""
+    is_private: bool = False
+    """True if the content is encrypted although the checkpoint is not secret, because not all users may read it."""
+    needs_passphrase: bool = False
+    """In a backup: True if the content is encrypted with its passphrase, and not with a key of the cluster."""
     size_bytes: int = 0
     """The size of the stored copy."""
     at: str = ""
@@ -82,3 +90,12 @@ class FileTree(Value, frozen=True, kw_only=True):
     """A file or a directory tree, as entries sorted by path. There are no entries if the path does not exist."""
 
     entries: tuple[FileEntry, ...] = ()
+
+    @property
+    def is_private(self) -> bool:
+        """True if a mode or an ACL keeps some users of the node from reading a file or directory."""
+        needed = {"file": 0o004, "folder": 0o005, "link": 0}
+        return any(
+            one.mode & needed[one.kind] != needed[one.kind] or "system.posix_acl_access" in one.attributes
+            for one in self.entries
+        )

@@ -31,7 +31,15 @@ from quorate.adapters.file_trees import (
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.group_run import BringOnline
-from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState, FileTree, SyncedFiles
+from quorate.core.membership.versions import functional_level
+from quorate.model.backup.checkpoint import (
+    MAX_CHECKPOINT_KIB,
+    PRIVATE_CHECKPOINTS_LEVEL,
+    Checkpoint,
+    CheckpointState,
+    FileTree,
+    SyncedFiles,
+)
 from quorate.model.base import CorruptData, MutableState, decode, encode, field, replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
@@ -280,11 +288,17 @@ class CheckpointTask:
         packed = await in_thread(pack_tree, tree)
         if len(packed) > limit:
             raise TreeTooLarge(f"{checkpoint.path} is larger than {limit >> 10} KiB", len(packed))
-        digest, content = await in_thread(self._cipher.encrypt, packed, spec.id, checkpoint)
+        is_private = (
+            not checkpoint.secret and tree.is_private and functional_level(self._view) >= PRIVATE_CHECKPOINTS_LEVEL
+        )
+        sealed = replace(checkpoint, secret=checkpoint.secret or is_private)
+        digest, content = await in_thread(self._cipher.encrypt, packed, spec.id, sealed)
         previous = await self._latest_record(spec.id, checkpoint, watched)
         saved = previous
         if previous is None or previous.record.digest != digest or previous.record.problem:
-            wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
+            wanted = CheckpointState(
+                digest=digest, is_private=is_private, at=self._context.wall_time(), node=self._context.node
+            )
             saved = await self._writer.save(spec.id, checkpoint.id, previous, wanted, content)
             watched.not_before_s = self._now() + len(content) / CHECKPOINT_UPLOAD_BYTES_PER_S
         watched.state = saved
@@ -335,7 +349,7 @@ def _local_digest(path: Path) -> str:
         return _UNREADABLE
 
 
-# Encrypt the content of secret checkpoints before it is stored. Other checkpoints are stored unencrypted. The
+# Encrypt the content of secret and private checkpoints before it is stored. Others are stored unencrypted. The
 # key is derived from the newest key for secrets, which only the cluster's nodes have. The ciphertext is bound to its
 # resource and checkpoint. After a key replacement, the content has another digest, so the checkpoint is saved again.
 #
@@ -361,27 +375,20 @@ class CheckpointCipher:
         from quorate.adapters import encryption
 
         try:
-            key = encryption.keyring_from_file(self._key_file).checkpoint_keys()[0]
+            return encryption.keyring_from_file(self._key_file).seal_checkpoint(packed, f"{resource}/{checkpoint.id}")
         except DecryptionError as problem:
             raise OSError(str(problem)) from problem
-        return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
 
     def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
         """Return the packed file tree from the stored content of a checkpoint. May raise UnusableCheckpointError."""
         packed = stored.content
-        if not checkpoint.secret:
+        if not (checkpoint.secret or stored.state.is_private):
             if hashlib.sha256(packed).hexdigest() != stored.state.digest:
                 raise UnusableCheckpointError("the stored data do not match their checksum")
             return packed
         from quorate.adapters import encryption
 
-        why = ""
         try:
-            for key in encryption.keyring_from_file(self._key_file).checkpoint_keys():
-                with contextlib.suppress(DecryptionError):
-                    return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
+            return encryption.keyring_from_file(self._key_file).open_checkpoint(packed, f"{resource}/{checkpoint.id}")
         except DecryptionError as problem:
-            why = str(problem)
-        raise UnusableCheckpointError(
-            why or "it was encrypted in another cluster or for another object, or it is damaged"
-        )
+            raise UnusableCheckpointError(str(problem)) from problem
