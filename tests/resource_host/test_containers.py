@@ -17,9 +17,10 @@ from free_ports import free_port
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 from real_nodes.real_processes import wait_until
 
-from quorate.model.base import replace
+from quorate.model.base import decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.container import AUTH_FILE, format_ulimit
+from quorate.resources.container_image import LastRun
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, Prepare, ReportedState, StateReport, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("podman")]
@@ -271,6 +272,7 @@ def test_node_pulls_a_missing_image_after_a_login_and_then_starts_without_the_re
 ) -> None:
     address = f"127.0.0.1:{free_port()}"
     service, image = host.connect(), f"{address}/box:1"
+    service.stored_prefixes = ("/v1/keys/",)
     with registry(directory, address):
         service.send(opened(archive, WAITS, image=image, archive=""), Online("r", 1))
         assert f"podman login --authfile {AUTH_FILE} {address}" in service.state(ReportedState.CANNOT_HERE).detail
@@ -287,3 +289,44 @@ def test_node_pulls_a_missing_image_after_a_login_and_then_starts_without_the_re
     service.send(Online("r", 4))
 
     service.state(ReportedState.ONLINE)
+
+
+@pytest.mark.needs("registry")
+def test_next_owner_runs_the_same_image_although_the_tag_has_moved(host: HostUnderTest, directory: Path) -> None:
+    address = f"127.0.0.1:{free_port()}"
+    service, image = host.connect(), f"{address}/box:1"
+    service.stored_prefixes = ("/v1/keys/",)
+    options = ("--tls-verify=false", "--authfile", AUTH_FILE.replace("~root", str(directory)))
+
+    def podman(place: Path, *words: str) -> None:
+        subprocess.run((place / "podman", *words), check=True, capture_output=True)
+
+    def publish(version: str) -> None:
+        with short_directory() as builder:
+            make_archive(builder, f"ENV=NAME={version}")
+            podman(builder, "push", *options, IMAGE, image)
+
+    def is_greeting(report: object) -> bool:
+        return isinstance(report, LogRecord) and report.text.endswith(" in box")
+
+    def runs_version(token: int) -> str:
+        service.seen.clear()
+        service.send(opened(directory, WAITS, image=image, archive=""), Online("r", token))
+        service.state(ReportedState.ONLINE)
+        said = next(filter(is_greeting, service.seen), None) or service.until(is_greeting)
+        service.send(Offline("r", token))
+        service.state(ReportedState.OFFLINE)
+        return said.text.split()[0]
+
+    with registry(directory, address):
+        podman(directory, "login", *options, *LOGIN, address)
+        publish("old")
+        assert runs_version(1) == "old"
+        publish("new")
+        podman(directory, "rmi", image)  # this is another node now
+        ((key, last),) = service.stored.items()
+        service.stored[key] = encode(replace(decode(last, LastRun), node="previous"))
+        assert (runs_version(2), runs_version(3)) == ("old", "old")
+        publish("newest")
+        podman(directory, "pull", *options, image)  # an administrator updates the owner
+        assert runs_version(4) == "newest"

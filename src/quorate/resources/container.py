@@ -8,6 +8,8 @@ as alive while any process runs in the sandbox.
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import re
 import resource
 import shlex
@@ -17,6 +19,7 @@ from typing import ClassVar, Final, override
 
 import msgspec
 
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.local_state import is_transient, is_within
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
@@ -24,6 +27,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.text.shell_words import split_words
+from quorate.resources.container_image import DESCRIBE_IMAGE, Image, LastRun, can_move, next_run
 from quorate.resources.container_volumes import (
     LIST_IMAGE_VOLUMES,
     kept_volume_name,
@@ -46,9 +50,12 @@ from quorate.runtime.proxy import Proxy
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, CannotLimit, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
+from quorate.sdk.stored_values import NotStored
 
 PODMAN_TIMEOUT_MS: Final = 60_000
 IMAGE_PULL_TIMEOUT_MS: Final = 600_000
+STORED_VALUE_TIMEOUT_S: Final = 2.0
+LAST_RUN_KEY: Final = "image"
 RESERVED_PODMAN_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
@@ -158,6 +165,7 @@ class Container(SandboxedService):
     """A resource that consists of one container."""
 
     manifest: ClassVar[Manifest] = MANIFEST
+    _last_run: LastRun | None = None
 
     @property
     def _name(self) -> str:
@@ -169,16 +177,22 @@ class Container(SandboxedService):
         settings, podman = self.read_settings(Settings), check_tool("podman", "podman", "crun")
         sources = (volume.partition(":")[0] for volume in settings.volumes)
         checks = (podman, *(check_file("volumes", source) for source in sources if source.startswith("/")))
-        if request.is_running or not podman.passed:
+        is_compared = can_move(settings.image, settings.archive)
+        if (request.is_running and not is_compared) or not podman.passed:
             return checks
-        program = Program(arguments=("podman", "image", "exists", settings.image), user="", uses_cluster=False)
-        if (await run_one_shot(self.context, program, int(CONFIG_TEST_TIMEOUT_S * 1000))).exit_code == 0:
+        program = Program(arguments=("podman", *DESCRIBE_IMAGE, settings.image), user="", uses_cluster=False)
+        result = await run_one_shot(self.context, program, int(CONFIG_TEST_TIMEOUT_S * 1000))
+        words = f"the image {settings.image} is installed"
+        installed = NodeCheck(code="image_exists", words=words, passed=result.exit_code == 0, property="image")
+        if installed.passed and is_compared and (image := Image.parse(result.output)).digests:
+            name = f"the image {settings.image}"
+            return *checks, replace(installed, file=name, version=image.id, version_s=image.created_s)
+        if installed.passed or request.is_running:
             return checks
         if settings.archive:
             return *checks, check_file("archive", settings.archive)
         reason = f"a takeover would depend on its download; run there: podman pull {settings.image}"
-        words = f"the image {settings.image} is installed"
-        return *checks, NodeCheck(code="image_exists", words=words, passed=False, reason=reason, property="image")
+        return *checks, replace(installed, reason=reason)
 
     @override
     async def prepare(self) -> None:
@@ -186,7 +200,7 @@ class Container(SandboxedService):
         if self._sandbox is None:
             try:
                 await self._open_sandbox()
-                await self._ensure_image(self.read_settings(Settings))
+                await self._choose_image(self.read_settings(Settings))
             finally:
                 await self.terminate()
 
@@ -201,13 +215,19 @@ class Container(SandboxedService):
         try:
             if settings.network == "host":  # otherwise Podman needs its mounts to remove firewall rules after a kill
                 await self._keep_mounts_inside()
-            await self._run(settings, await self._prepare_volumes(settings, await self._ensure_image(settings)))
+            settings, image_volumes, run = await self._choose_image(settings)
+            await self._run(settings, await self._prepare_volumes(settings, image_volumes))
         except CannotStart as problem:
             raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('podman', 'crun')}") from problem
         except CannotLimit as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
         self._left_processes = True
         await self.is_alive()  # the command may have exited immediately
+        if run is not None and run != self._last_run:
+            self._last_run = run
+            with self._without_cluster_database():
+                async with asyncio.timeout(STORED_VALUE_TIMEOUT_S):
+                    await self.context.stored_values.write(LAST_RUN_KEY, encode(run))
 
     async def _keep_mounts_inside(self) -> None:
         """Let Podman's mounts end with the sandbox. A killed container would leave its /dev/shm on the node."""
@@ -218,6 +238,33 @@ class Container(SandboxedService):
         )
         if result.exit_code != 0:
             self.context.log(f"Podman's mounts will stay if the container is killed: {result.error}", level="warning")
+
+    async def _choose_image(self, settings: Settings) -> tuple[Settings, str, LastRun | None]:
+        """Get the image that the previous owner ran. Return the settings with its name, its volumes, and the record."""
+        volumes = await self._ensure_image(settings)
+        if not can_move(settings.image, settings.archive):
+            return settings, volumes, None
+        described = await self._podman(*DESCRIBE_IMAGE, settings.image)
+        if described.exit_code != 0 or not (tagged := Image.parse(described.output)).digests:
+            return settings, volumes, None  # it was built on this node
+        with self._without_cluster_database():
+            async with asyncio.timeout(STORED_VALUE_TIMEOUT_S):
+                stored = await self.context.stored_values.read(LAST_RUN_KEY)
+                self._last_run = decode(stored, LastRun, LAST_RUN_KEY) if stored is not None else None
+        run = next_run(self._last_run, settings.image, self.context.node, tagged)
+        if run.image != tagged:
+            self.context.log(f"{settings.image} is another image here; using {run.image.digests[0]}", level="warning")
+            settings = replace(settings, image=run.image.digests[0])
+            volumes = await self._ensure_image(settings)
+        return settings, volumes, run
+
+    @contextlib.contextmanager
+    def _without_cluster_database(self) -> Iterator[None]:
+        """A restart must work without it. The group cannot have moved meanwhile, so the last known image is right."""
+        try:
+            yield
+        except (NotStored, TimeoutError, CorruptData) as problem:
+            self.context.log(f"the record of the container's image is not available: {problem!r}", level="warning")
 
     async def _ensure_image(self, settings: Settings) -> str:
         """Get the image if this node lacks it. Return Podman's list of the volumes that the image declares."""

@@ -39,7 +39,7 @@ from quorate.wire.host_channel import (
     encode,
     report_decoder,
 )
-from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE
+from quorate.wire.program_requests import DISK_CLAIM_PATH, NO_CONTENT_RESPONSE, ProgramAnswer, ProgramRequest
 
 WAIT_S = 60.0
 _TIMER = 1_000_000
@@ -92,6 +92,9 @@ class ServiceEnd:
         self._decoder = report_decoder()
         self._pending: list[ResourceHostReport] = []
         self.seen: list[ResourceHostReport] = []
+        self.stored_prefixes: tuple[str, ...] = ()
+        """The paths of the stored values that this connection keeps in `stored`. Tests answer all others."""
+        self.stored = dict[str, bytes]()
         first = self.until(lambda _: True)
         assert isinstance(first, InventoryReport), "the first message of a connection is the inventory"
         self.inventory = first
@@ -108,6 +111,8 @@ class ServiceEnd:
                 self.seen.append(report)
                 if isinstance(report, RequestToCluster) and report.request.path == DISK_CLAIM_PATH:
                     self.send(ClusterResponse(report.request_id, NO_CONTENT_RESPONSE))  # no other resource has a disk
+                elif isinstance(report, RequestToCluster) and report.request.path.startswith(self.stored_prefixes):
+                    self.send(ClusterResponse(report.request_id, self._stored_value(report.request)))
                 if wanted(report):
                     return report
             self._socket.settimeout(max(deadline_s - time.monotonic(), 0.001))
@@ -118,6 +123,12 @@ class ServiceEnd:
             if not data:
                 raise ConnectionResetError(f"the host has closed; seen: {self.seen}")
             self._pending += self._decoder.feed(data)
+
+    def _stored_value(self, request: ProgramRequest) -> ProgramAnswer:
+        if request.method == "PUT":
+            self.stored[request.path] = request.body
+        body = self.stored.get(request.path)
+        return ProgramAnswer(status=404 if body is None else 200, body=body or b"")
 
     def state(self, state: ReportedState, resource_id: str = "r", wait_s: float = WAIT_S) -> StateReport:
         found = self.until(
