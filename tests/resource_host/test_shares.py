@@ -177,17 +177,18 @@ def test_samba_share_accepts_only_its_users_and_leaves_its_disk_immediately(node
     assert not (RUN_DIRECTORY / "r").exists()
 
 
-@pytest.mark.needs("nfs", "samba", "procps")
+@pytest.mark.needs("nfs", "samba", "samba-modules", "procps")
 @pytest.mark.root
 def test_file_that_a_samba_share_has_acknowledged_survives_a_power_loss(node, tmp_path) -> None:
     bring_online(node.service, node.samba())
     subprocess.run(("sync", "-f", node.disk), check=True)
     assert "written" in node.samba_client("games%a $x'y")
+    node.run("smbclient", "//127.0.0.1/files", "-U", "games%a $x'y", "-c", "mkdir a; rename written a/renamed")
 
     left = shutil.copy(tmp_path / "image", tmp_path / "left")  # the disk, without the page cache of its file system
 
     subprocess.run(("e2fsck", "-p", "-E", "journal_only", left), check=True)
-    found = subprocess.run(("debugfs", "-R", "cat /files/written", left), capture_output=True, check=True)
+    found = subprocess.run(("debugfs", "-R", "cat /files/a/renamed", left), capture_output=True, check=True)
     assert found.stdout == Path(__file__).read_bytes()
 
 

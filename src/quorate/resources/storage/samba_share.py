@@ -8,20 +8,27 @@ from __future__ import annotations
 
 import ipaddress
 import re
+import shutil
 import struct
+from pathlib import Path
 from typing import ClassVar, Final, override
 
 import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
+from quorate.resources.packages import install_hint
 from quorate.resources.shared_properties import port_property
 from quorate.resources.storage.file_share import ADDRESS_PROPERTY, DIRECTORY_PROPERTY, READ_ONLY_PROPERTY, FileShare
+from quorate.runtime import file_status
 from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere
 
 _USER: Final = re.compile(r"([A-Za-z_][A-Za-z0-9_.-]*)=([^\r\n]+)")
 ADD_USERS_SCRIPT: Final = read_script(__file__, "add-samba-users")
+SYNC_DIRECTORY_SETTINGS: Final = ("vfs objects = syncops", "syncops:onclose = no")
+"""Syncs a directory after a file in it was created, renamed or deleted. `sync always` covers only the content."""
+_MODULE_DIRECTORIES: Final = ("lib*/samba/vfs", "lib/*/samba/vfs", "lib*/vfs")
 
 _HEADER: Final = struct.pack("<4sHHIHHIIQIIQ16s", b"\xfeSMB", 64, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, bytes(16))
 _NEGOTIATION: Final = _HEADER + struct.pack("<HHHHI16sQHH", 36, 2, 1, 0, 0, bytes(16), 0, 0x0202, 0x0210)
@@ -104,6 +111,16 @@ class SambaShare(FileShare):
     health_request = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 
     @override
+    async def online(self) -> None:
+        """Start the server, and warn if it cannot sync directories. Debian 12 has that module in another package."""
+        await super().online()
+        if not (_has_sync_module() or self.read_settings(Settings).read_only):
+            hint = install_hint("samba-vfs-modules")
+            self.context.log(
+                f"a power loss can undo the last renames and deletions; to prevent that: {hint}", level="warning"
+            )
+
+    @override
     async def _environment(self) -> dict[str, str]:
         secret = await self.context.secret("users")
         users = secret if isinstance(secret, list) else []
@@ -148,6 +165,9 @@ class SambaShare(FileShare):
             f"[{settings.share_name}]",
             f"path = {settings.directory}",
             "sync always = yes",  # SMB clients do not flush a file that they close, nor repeat a lost write
+            *(
+                SYNC_DIRECTORY_SETTINGS if _has_sync_module() else ()
+            ),  # Samba refuses all clients if a module is missing
             f"read only = {'yes' if settings.read_only else 'no'}",
             f"guest ok = {'yes' if settings.guests else 'no'}",
         ]
@@ -160,3 +180,8 @@ class SambaShare(FileShare):
     @override
     def _command(self, configuration: str) -> tuple[str, ...]:
         return ("smbd", "-F", "--no-process-group", "--debug-stdout", "-d", "0", "-s", configuration)
+
+
+def _has_sync_module() -> bool:
+    prefix = Path(shutil.which("smbd") or "/usr/sbin/smbd").resolve().parent.parent
+    return any(any(file_status.glob(prefix, f"{directory}/syncops.so")) for directory in _MODULE_DIRECTORIES)
