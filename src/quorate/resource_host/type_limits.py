@@ -10,6 +10,7 @@ If cgroups cannot be created on this machine, only the memory is limited.
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import resource
 import signal
@@ -27,7 +28,7 @@ MAX_TYPE_MEMORY_BYTES: Final = 1 << 30
 CGROUP_PREFIX: Final = "quorate-type-"
 STALE_CGROUP_AGE_S: Final = 60.0
 CGROUP_KILL_TIMEOUT_S: Final = 1.0
-"""The timeout for killed processes to exit."""
+"""How long to wait for the next of the killed processes to exit. On a busy machine, hundreds need much longer."""
 
 
 class ResourceTypeLimiter:
@@ -41,9 +42,11 @@ class ResourceTypeLimiter:
         self._cgroup: Path | None = None
         self._record = record
         self._is_active = False
+        self._unreaped = set[int]()
+        """The killed children that had not exited in time. As zombies, they would count against the limit forever."""
         with contextlib.suppress(OSError):
             previous = Path(record.read_text())
-            _kill_processes(previous)
+            _kill_processes(previous, set())
             previous.rmdir()
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         resource.setrlimit(resource.RLIMIT_DATA, (MAX_TYPE_MEMORY_BYTES, hard))
@@ -65,13 +68,15 @@ class ResourceTypeLimiter:
         Return the number of killed processes.
         """
         was_active, self._is_active = self._is_active, active
-        return _kill_processes(self._cgroup) if was_active and not active and self._cgroup is not None else 0
+        self._unreaped = {pid for pid in self._unreaped if not _reap(pid)}
+        is_over = was_active and not active
+        return _kill_processes(self._cgroup, self._unreaped) if is_over and self._cgroup is not None else 0
 
     def close(self) -> None:
         """Kill the processes that the resource type has spawned, and remove their cgroup. Call at exit."""
         if self._cgroup is not None:
             with contextlib.suppress(OSError):
-                _kill_processes(self._cgroup)
+                _kill_processes(self._cgroup, self._unreaped)
                 Path(os.environ[HELPER_CGROUP_ENV_VAR]).write_text("0")
                 self._cgroup.rmdir()
                 if self._record.read_text() == str(self._cgroup):  # after an upgrade, the file belongs to the next host
@@ -85,12 +90,15 @@ def _remove_stale_cgroups(parent: Path) -> None:
                 cgroup.rmdir()
 
 
-def _kill_processes(cgroup: Path) -> int:
-    """Kill all processes in a cgroup except this one, and return their number. May raise OSError."""
+def _kill_processes(cgroup: Path, unreaped: set[int]) -> int:
+    """Kill all processes in a cgroup except this one, and return their number. May raise OSError.
+
+    The children that do not exit in time are left in `unreaped`.
+    """
     pids_max = (cgroup / "pids.max").read_text()
     (cgroup / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
-    unreaped: set[int] = set()
+    left = math.inf
     deadline_s = time.monotonic() + CGROUP_KILL_TIMEOUT_S
     try:
         while time.monotonic() < deadline_s:
@@ -99,9 +107,12 @@ def _kill_processes(cgroup: Path) -> int:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own cgroup
             killed |= others
-            unreaped = {pid for pid in unreaped | others if not _reap(pid)}
-            if not others and not unreaped:
+            unreaped |= others
+            unreaped -= {pid for pid in unreaped if _reap(pid)}
+            if not (remaining := len(others | unreaped)):
                 break
+            if remaining < left:
+                left, deadline_s = remaining, time.monotonic() + CGROUP_KILL_TIMEOUT_S
             time.sleep(0.001)
     finally:
         (cgroup / "pids.max").write_text(pids_max)
