@@ -23,7 +23,6 @@ from quorate.core.view.reasons import node_label, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import (
     EMPTY_REPLICA_DETAILS,
-    REPLICATED_OCF_TYPE_PREFIX,
     BackupTimes,
     CommitQuorum,
     Lag,
@@ -196,8 +195,6 @@ def _role(
 def _describe_durability(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: CommitQuorum) -> str:
     if current.phase == "choose":
         return "the cluster is choosing a primary, so no change is accepted"
-    if spec.type.startswith(REPLICATED_OCF_TYPE_PREFIX):
-        return "an OCF agent replicates the changes, so they are only as safe as this agent makes them"
     owner = node_label(view, current.owner)
     if blocked_commits(view, spec) is not None or len(setting.members) < setting.copies:
         return "no change is acknowledged until enough replicas follow the primary"

@@ -12,6 +12,7 @@ from quorate.model.problems import Problem, error
 
 PROPERTY_FUNCTIONAL_LEVELS: Final[dict[tuple[str, str], int]] = {
     ("generic_script", "secret_environment"): 6,
+    ("redis", "allow_plaintext"): 6,
     ("resource", "disposable_data"): 6,
     ("resource", "disposable_paths"): 6,
     ("scheduled_job", "secret_environment"): 6,

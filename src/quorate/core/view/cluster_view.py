@@ -563,7 +563,7 @@ class ClusterView:
 
     def corrupt_revision(self, key: str) -> int | None:
         """Return the etcd revision of `key` if its value is corrupt, otherwise None."""
-        return self._revisions[key] if key in self.corrupt else None
+        return self._revisions.get(key) if key in self.corrupt or key in self.authority.corrupt else None
 
     @property
     def quorum_spec(self) -> QuorumSpec:

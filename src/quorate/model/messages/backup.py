@@ -112,10 +112,11 @@ PROBLEMS: Final[Messages] = {
         remedy="copy the files yourself to the node where the resource comes online first, or restore a backup",
     ),
     "checkpoint_sealed": Message(
-        "secret checkpoint {path} of resource {resource} is not restored: only the cluster of the backup can decrypt "
-        "it",
-        cause="The files are encrypted with a key of their cluster, and the backup comes from another cluster.",
-        remedy="copy the file yourself to the node where the resource comes online first",
+        "checkpoint {path} of resource {resource} is not restored: this cluster cannot decrypt it",
+        cause="The files are secret or private. A backup has them encrypted with its passphrase, or else with a key of "
+        "the cluster that made it.",
+        remedy="restore a backup that has a passphrase, and give it; or copy the files yourself to the node where the "
+        "resource comes online first",
     ),
     "cluster_node_up": Message(
         "the restore must be confirmed, because it also changes the other nodes: {nodes}",

@@ -465,8 +465,9 @@ PROBLEMS: Final[Messages] = {
     ),
     "record_damaged": Message(
         "record {record} of the cluster database cannot be read: {why}",
-        cause="The cluster ignores a damaged record, so an object or a setting is missing.",
-        remedy="restore a backup: quorate cluster restore FILE",
+        cause="The cluster ignores a damaged record, so an object or a setting is missing. A group gets no new owner "
+        "while its assignment, or the member record of its owner, is damaged.",
+        remedy="{steps:the command that repairs this record}",
     ),
     "group_waits_for_watchdog": Message(
         "group {group} does not run: it waits up to {wait} for the watchdog timeout of {node!n}",

@@ -46,11 +46,12 @@ PROBLEMS: Final[Messages] = {
         "paths, or the service has them open. After a failover, clients would get the other data of the next node.",
         remedy=f"{_WAYS_OUT}: {{setting:disposable_paths=PATHS}}",
     ),
-    "redis_agent_not_durable": Message(
-        "the Redis of resource {resource} has no append-only file, so a power loss can undo an hour of writes",
-        cause="While no replica follows, the writes since the last snapshot are only in the primary's memory.",
-        remedy="use the type redis; or enable `appendonly` in the configuration on every node; "
-        "or, if the data are only a cache, set disposable_data=true",
+    "redis_not_durable": Message(
+        "the Redis of resource {resource} has no append-only file on {nodes}, so a crash can undo an hour of writes",
+        cause="The writes since the last snapshot are only in memory. A disk of the group does not have them, and a "
+        "replica has them only while it follows.",
+        remedy="use the type redis; or run `CONFIG SET appendonly yes` on the running servers, and add that to their "
+        "configuration; or, if the data are only a cache, set {setting:disposable_data=true}",
     ),
     "light_credentials_ambiguous": Message(
         "the table [azure] has both account_key and sas_token",

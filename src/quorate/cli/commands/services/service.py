@@ -31,7 +31,7 @@ from quorate.client.methods.services import address_groups
 from quorate.client.modes import run_blocking
 from quorate.client.preflight import preflight_warnings, with_preflight_warnings
 from quorate.model.base import replace
-from quorate.model.problems import Refused, error
+from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.replicated_disks import REPLICATED_DISK_TYPE
 from quorate.model.resources.resource_type import resolve_properties
 from quorate.model.resources.units import unit_name_of_type
@@ -167,6 +167,8 @@ def add(
                 echo(f"The first start would format {disk['device']}, and copy it to the other node.")
         for unit in filter(None, (unit_name_of_type(one.type) for one in resources)):
             echo(f"Only the cluster could start {unit}. It would stop on all nodes that do not run the group.")
+    if session.as_json and changed.outcome == "done" and (local := _local_state(_group_problems(session, name))):
+        changed = replace(changed, outcome="failed", problems=(*changed.problems, *local))
     if session.as_json or session.preview or changed.outcome not in {"done", "accepted"}:
         session.finish(changed, "created", failed=failed)
     for problem in changed.warnings:
@@ -186,11 +188,11 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
         echo(f"  {_psql_login_command(database)}")
     if is_started and any(one.type == REPLICATED_DISK_TYPE for one in group.resources):
         echo(f"the other node can take over when it has its copy of the disk: quorate group show {quote(name)}")
-    problems = [one for one in session.call(api.SHOW_CLUSTER()).problems if one.where == f"group.{group.name}"]
+    problems = _group_problems(session, group.name)
     lacks_proof = [one for one in problems if one.code in _MISSING_PROOF_CODES]
     for problem in lacks_proof:
         print_problem(problem)
-    if local := [one for one in problems if one.code == "group_has_local_state"]:  # only its start could show that
+    if local := _local_state(problems):
         session.fail(local, ExitStatus.FAILED)
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
@@ -200,6 +202,16 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
     )
     drill = f"quorate drill {'isolate' if has_watchdog else 'kill'} {owner or 'NODE'} --wait"
     return echo(f"next: when quorate status shows no problems, test a failover: {drill}")
+
+
+def _group_problems(session: Session, name: str) -> list[Problem]:
+    where = f"group.{name}".casefold()
+    return [one for one in session.call(api.SHOW_CLUSTER()).problems if one.where.casefold() == where]
+
+
+def _local_state(problems: list[Problem]) -> list[Problem]:
+    """Only the start of a service can show these."""
+    return [one for one in problems if one.code == "group_has_local_state"]
 
 
 def _psql_login_command(database: ResourceView) -> str:

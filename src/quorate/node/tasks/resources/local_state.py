@@ -10,7 +10,7 @@ import contextlib
 import json
 import math
 import os
-from collections.abc import Awaitable, Iterable, Iterator
+from collections.abc import Awaitable, Container, Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
@@ -98,7 +98,7 @@ class LocalStateTask:
         self._watches = {own: self._watch(own, run) for own, run in self._runs()}
         # Searches that are nearly due share this round, so that an idle node wakes once.
         due = {own: one for own, one in self._watches.items() if one.due_s - one.interval_s / 2 <= now_s}
-        handles, mounts = await in_thread(_read_machine, self._context.file_paths.handles) if due else ({}, [])
+        handles, mounts = await in_thread(_read_machine, self._context.file_paths.handles, due) if due else ({}, [])
         for own, watch in due.items():
             watch.interval_s = min(watch.interval_s * INTERVAL_FACTOR, SEARCH_INTERVAL_S)
             watch.due_s = now_s + watch.interval_s
@@ -131,7 +131,7 @@ class LocalStateTask:
         watch = _Watch(run, disk, declared=earlier.declared if earlier is not None else [], declared_until_s=math.inf)
         try:
             async with asyncio.timeout(MAX_STOP_DELAY_S):
-                handles, mounts = await in_thread(_read_machine, self._context.file_paths.handles)
+                handles, mounts = await in_thread(_read_machine, self._context.file_paths.handles, {own})
                 await self._update(own, watch, handles.get(own, []), mounts)
         except (*_SEARCH_ERRORS, StoreError) as problem:
             log.retry("local state", detail=f"a resource stops without a last search for its data: {problem!r}")
@@ -212,12 +212,13 @@ class LocalStateTask:
         return LocalState(node=node, paths=paths, network_mounts=tuple(sorted(points)))
 
 
-def _read_machine(registry: Path) -> tuple[dict[str, list[Handle]], list[Mount]]:
-    """Return the handles that the sentinel has for each resource, and the mounts."""
+def _read_machine(registry: Path, resources: Container[str]) -> tuple[dict[str, list[Handle]], list[Mount]]:
+    """Return the handles that the sentinel has for each of `resources`, and the mounts."""
     found = dict[str, list[Handle]]()
     with contextlib.suppress(FileNotFoundError):
         for entry in json.loads(registry.read_bytes())["held"]:
-            found.setdefault(entry["resource_id"], []).append(handle_from_json(entry["holding"]))
+            if entry["resource_id"] in resources:  # a drain asks once for each of hundreds
+                found.setdefault(entry["resource_id"], []).append(handle_from_json(entry["holding"]))
     return found, list(all_mounts())
 
 
