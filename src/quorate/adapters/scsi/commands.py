@@ -16,7 +16,7 @@ PR_IN_ALLOCATION_BYTES: Final = 8192
 """Allocation length for responses: enough for 1000 registrations. A cluster has at most 64 nodes with a few paths
 each."""
 
-_NO_SENSE, _UNIT_ATTENTION, _ILLEGAL_REQUEST = 0x0, 0x6, 0x5
+_NO_SENSE, _RECOVERED_ERROR, _UNIT_ATTENTION, _ILLEGAL_REQUEST = 0x0, 0x1, 0x6, 0x5
 _COMMUNICATION_FAILURE: Final = (0x2, 0x0800)
 """Sense key and code. The Linux iSCSI target also returns this if it cannot write its reservations file."""
 _IN, _OUT = 0x5E, 0x5F
@@ -157,6 +157,8 @@ def check_scsi_status(response: ScsiResponse, what: str) -> bool:
     match response.status:
         case ScsiStatus.GOOD:
             return True
+        case ScsiStatus.CHECK_CONDITION if response.sense_key == _RECOVERED_ERROR:
+            return True  # the command was executed; a disk reports a predicted failure in this way
         case ScsiStatus.RESERVATION_CONFLICT:
             raise ReservationConflict(f"{what}: reservation conflict")
         case ScsiStatus.BUSY | ScsiStatus.TASK_SET_FULL:
