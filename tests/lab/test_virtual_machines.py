@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from foreign_configurations import cib, primitive
 from kit_cases import LIBVIRT
+from real_nodes.captures import captured
 from real_nodes.made_labs import namespaced, quorate, quorate_output
 from real_nodes.readiness import check_no_false_warning
 from real_nodes.under_watch import until
@@ -21,22 +22,33 @@ pytestmark = [
     pytest.mark.root,
     pytest.mark.etcd,
     pytest.mark.soak,
-    pytest.mark.needs("systemd", "libvirt", "qemu", "tpm", "procps"),
+    pytest.mark.needs("systemd", "libvirt", "qemu", "tpm", "procps", "ssh"),
 ]
 
 TIMEOUT_S = 60.0
 SERIAL = "/run/serial"
 IMPORTED_SERIAL = "/run/imported-serial"
 
+SECRET = b"secret of the guest"
 GUEST = (
     bytes.fromhex(
         "ba f8 03"  # use the serial port
         "b0 42 ee"  # write "B" once, at the boot
         "b0 2e ee b9 ff ff e2 fe eb f6"  # write "." again and again, with pauses
-    ).ljust(510, b"\0")
+    ).ljust(100, b"\0")
+    + (SECRET * 10).ljust(410, b"\0")
     + b"\x55\xaa"
 )
 """The first sector of a disk, which contains a whole operating system."""
+
+SSH = f"""
+printf 'IdentityFile {SHARED_MOUNT_POINT}/key\\nStrictHostKeyChecking no\\nUserKnownHostsFile /dev/null\\n' \\
+    >/etc/ssh/ssh_config.d/lab.conf
+mkdir -p /run/sshd
+/usr/sbin/sshd -f /dev/null -h {SHARED_MOUNT_POINT}/key -o StrictModes=no -o SetEnv=HOME=/run \\
+    -o AuthorizedKeysFile={SHARED_MOUNT_POINT}/key.pub
+"""
+"""Lets root of each node log in on the others."""
 
 DEFINITION = f"""
 <domain type="qemu">
@@ -74,14 +86,17 @@ def lab() -> Iterator[Lab]:
         (shared / "guest.xml").write_text(DEFINITION)
         machines = [made.machine(number) for number in (1, 2)]
         hosts = "\n".join(f"{machine.networks[0].address(machine.host)} {machine.name}" for machine in machines)
+        run(made, 1, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", f"{SHARED_MOUNT_POINT}/key")
         for number in (1, 2):
+            run(made, number, "sh", "-ec", SSH)
             run(made, number, "sh", "-c", LIBVIRT, "sh", str(number), hosts)
         settings = {
             "domain": "guest",
             "definition": f"{SHARED_MOUNT_POINT}/guest.xml",
-            "migrate_to": "qemu+tcp://{node}/system",
+            "migrate_to": "qemu+ssh://{node}/system",
             "migration_options": "--unsafe",
             "stop_grace_s": "1",
+            "is_alive_poll_interval_ms": "1000",
         }
         words = [word for name, value in settings.items() for word in ("--set", f"{name}={value}")]
         quorate_output(made, 1, "group", "create", "guests", "--preferred", "node1")
@@ -94,10 +109,19 @@ def lab() -> Iterator[Lab]:
 
 def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> None:
     until("the guest runs", lambda: "B." in output_of_guest(lab, 1), TIMEOUT_S)
-    quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
+    with captured(lab, 2) as packets:
+        quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
     until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), TIMEOUT_S)
     assert "B" not in output_of_guest(lab, 2)
+    assert sum(len(packet) for packet in packets if (22).to_bytes(2) == packet[22:24]) > 200_000
+    assert SECRET not in b"".join(packets)
     check_no_false_warning(lab, "guests")
+
+
+def test_migration_in_clear_is_refused(lab: Lab) -> None:
+    clear = "migrate_to=qemu+tcp://{node}/system"
+    refused = quorate(lab, 1, "add", "clear", "--vm", f"{SHARED_MOUNT_POINT}/guest.xml", clear)
+    assert "qemu+tcp does not encrypt" in " ".join(refused.stderr.split())
 
 
 def test_machine_that_runs_already_is_not_added_on_another_node(lab: Lab) -> None:
@@ -109,7 +133,9 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
     """Somebody moves the machine by hand, so the cluster starts it again. Later, the group moves to the same node."""
     old = ("--live", "--key", "quorate", "--set", '<moved assignment="1"/>')
     run(lab, 2, "virsh", "metadata", "guest", *VIRSH_METADATA_OPTIONS, *old)
-    run(lab, 2, "virsh", "migrate", "--live", "--suspend", "--unsafe", "guest", "qemu+tcp://node1/system")
+    with captured(lab, 2) as packets:
+        run(lab, 2, "virsh", "migrate", "--live", "--suspend", "--unsafe", "guest", "qemu+ssh://node1/system")
+    assert SECRET in b"".join(packets), "virsh alone sends the memory beside ssh"
     until("the guest runs again on node2", lambda: "B." in output_of_guest(lab, 2), TIMEOUT_S)
     assert output_of_guest(lab, 1) == "", "its old memory waits on node1"
     quorate_output(lab, 2, "group", "move", "guests", "--to", "node1", "--wait")
@@ -118,7 +144,6 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
 
 def test_machine_keeps_running_if_its_health_check_gets_no_response(lab: Lab) -> None:
     before = run(lab, 1, "pgrep", "qemu-system")
-    quorate_output(lab, 1, "resource", "set", "guest", "is_alive_poll_interval_ms=1000")
     run(lab, 1, "pkill", "-STOP", "libvirtd")
     try:
         for _ in range(2):  # as their timeout would
@@ -132,13 +157,26 @@ def test_machine_keeps_running_if_its_health_check_gets_no_response(lab: Lab) ->
     assert run(lab, 1, "pgrep", "qemu-system") == before
 
 
+def test_machine_keeps_running_while_libvirt_pauses_it_for_a_dump(lab: Lab) -> None:
+    """A snapshot pauses it in the same way. This dump lasts until somebody reads the pipe."""
+    before = run(lab, 1, "pgrep", "qemu-system")
+    dump = "mkfifo /run/dump; exec 3<>/run/dump; virsh dump --memory-only guest /run/dump"
+    run(lab, 1, "sh", "-c", f"({dump}) </dev/null >/dev/null 2>&1 &")
+    until("it is paused", lambda: "(dumping)" in run(lab, 1, "virsh", "domstate", "--reason", "guest"), TIMEOUT_S)
+    note_check = "pgrep -f '^virsh .*domstate' >>/run/checks"
+    run(lab, 1, "sh", "-c", f"until {note_check} && [ $(sort -u /run/checks | wc -l) -gt 2 ]; do :; done")
+    assert run(lab, 1, "pgrep", "qemu-system") == before
+    run(lab, 1, "cp", "/run/dump", "/dev/null")
+    until("it runs again", lambda: run(lab, 1, "virsh", "domstate", "guest").strip() == "running", TIMEOUT_S)
+
+
 def test_imported_machine_migrates_although_its_name_is_the_id_of_another_machine(lab: Lab) -> None:
     """virsh interprets a numeric name as a domain ID. It also rejects a repeated option, here `--live`."""
     shared, other = lab.directory / "shared", run(lab, 1, "virsh", "domid", "guest").strip()
     own = DEFINITION.replace(">guest<", f">{other}<").replace("8a11", "8a12").replace('/disk"', '/imported"')
     (shared / f"{other}.xml").write_text(own.replace(SERIAL, IMPORTED_SERIAL))
     (shared / "imported").write_bytes(GUEST)
-    given = f"config={SHARED_MOUNT_POINT}/{other}.xml migration_transport=tcp migrate_options=--live~--unsafe"
+    given = f"config={SHARED_MOUNT_POINT}/{other}.xml migration_transport=ssh migrate_options=--live~--unsafe"
     machine = primitive("imported", "ocf:heartbeat:VirtualDomain", given, "allow-migrate=true")
     places = (
         '<rsc_location id="a" rsc="imported" node="node1" score="100"/>'

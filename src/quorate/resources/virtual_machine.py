@@ -23,8 +23,8 @@ from quorate.model.resources.properties import PropertyApplyMode, PropertyDefini
 from quorate.model.resources.readiness import CONFIG_TEST_TIMEOUT_S, ReadinessRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.text.error_lines import error_lines
-from quorate.model.text.shell_words import split_words
 from quorate.resources.domain_definition import read_definition, required_disks, with_lasting_tpm
+from quorate.resources.live_migration import migration_options, unencrypted_migration_error
 from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_file, check_tool
@@ -40,6 +40,11 @@ VIRSH_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
 VM_STATE_POLL_INTERVAL_S: Final = 0.1
 VIRSH_METADATA_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
+HEALTHY_STATES: Final = (
+    *("running", "idle", "pmsuspended"),
+    *("paused (saving)", "paused (creating snapshot)", "paused (dumping)", "paused (migrating)"),
+)
+"""How `virsh domstate --reason` begins for a guest that runs, that sleeps, or that libvirt will resume by itself."""
 
 MANIFEST: Final = Manifest(
     name="virtual_machine",
@@ -116,7 +121,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def check_node(self) -> tuple[NodeCheck, ...]:
-        """Check that the virtual machine is not already running on this node."""
+        """Check that the virtual machine is not already running on this node, and that it would migrate encrypted."""
         domain = self.read_settings(Settings).domain
         runs = await in_thread(qemu_process, domain) is not None
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
@@ -124,13 +129,24 @@ class VirtualMachine(ResourceType):
             NodeCheck(
                 code=NOT_YET_RUNNING_CHECK_CODE, words=words, passed=not runs, reason=reason * runs, property="domain"
             ),
+            *self._check_migration(),
         )
+
+    def _check_migration(self) -> list[NodeCheck]:
+        settings = self.read_settings(Settings)
+        if not settings.migrate_to:
+            return []
+        words = "the memory of the virtual machine can be encrypted in a live migration"
+        reason = unencrypted_migration_error(settings.migrate_to, settings.migration_options)
+        return [
+            NodeCheck(code="migration_encrypted", words=words, passed=not reason, reason=reason, property="migrate_to")
+        ]
 
     @override
     async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:
         """Check that libvirt responds, and that this node has the definition and the disks that it names."""
         path, virsh = self.read_settings(Settings).definition, check_tool("virsh", "libvirt-clients")
-        checks = [virsh, check_file("definition", path, is_compared=True)]
+        checks = [virsh, check_file("definition", path, is_compared=True), *self._check_migration()]
         if request.is_running or not virsh.passed:
             return tuple(checks)
         disks = (check_file("definition", disk) for disk in required_disks(await in_thread(read_definition, path)))
@@ -233,11 +249,12 @@ class VirtualMachine(ResourceType):
         node, domain = self.context.moves_to, settings.domain
         if not node or not settings.migrate_to:
             return False
+        if refusal := unencrypted_migration_error(settings.migrate_to, settings.migration_options):
+            self.context.log(f"live migration is refused, so the machine restarts: {refusal}", level="warning")
+            return False
         self._stopping = True
         mark = ("--live", "--key", "quorate", "--set", _marker(self.context.token))
-        given = split_words(settings.migration_options)
-        options = ("--live", "--suspend", *(word for word in given if word not in {"--live", "--suspend"}))
-        target = settings.migrate_to.replace("{node}", node)
+        target, options = settings.migrate_to.replace("{node}", node), migration_options(settings.migration_options)
         try:
             await self._virsh_checked("metadata", domain, *VIRSH_METADATA_OPTIONS, *mark)
             step = self._virsh_checked("migrate", domain, target, *options, timeout_ms=MIGRATION_TIMEOUT_MS)
@@ -278,7 +295,7 @@ class VirtualMachine(ResourceType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the VM is running. Raise ResourceFailed if it is paused, for example by a full disk."""
+        """Return True if the VM is running. Raise ResourceFailed if it stays paused, as after a full disk."""
         if not await self.looks_alive():
             return False
         try:
@@ -286,7 +303,7 @@ class VirtualMachine(ResourceType):
         except MissingForNow as problem:  # a restart of libvirt does not affect the VM
             self.context.log(str(problem), level="warning")
             return True
-        if state and not state.startswith("running"):  # there is no state if libvirt hangs, or exits meanwhile
+        if state and not state.startswith(HEALTHY_STATES):  # there is no state if libvirt hangs, or exits meanwhile
             raise ResourceFailed(f"libvirt reports the virtual machine as {state}")
         return True
 
