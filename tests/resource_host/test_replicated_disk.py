@@ -86,7 +86,9 @@ def test_states_of_the_kernel_are_read() -> None:
 
 def test_drbd_9_is_refused_with_the_reason() -> None:
     assert kernel_device.drbd_version_error(STATES) == ""
-    assert "has DRBD 9.2.8, and only 8.4 was tried" in kernel_device.drbd_version_error("version:        9.2.8\n")
+    refusal = kernel_device.drbd_version_error("version:        9.2.8\n")
+    assert "has DRBD 9.2.8, and only 8.4 was tried" in refusal
+    assert "Boot a kernel that has DRBD 8.4" in refusal, "version 9 can be the kernel's own"
 
 
 def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
@@ -222,8 +224,26 @@ async def test_standby_says_why_it_gets_no_resync() -> None:
         await second.rebuild(REPLICAS[1])
     await start_alone(first)
 
-    with pytest.raises(ResourceFailed, match="accept TCP port 7791"):
+    with pytest.raises(ResourceFailed, match="accept TCP port 7791 and ESP"):
         await second.rebuild(REPLICAS[1])
+
+
+async def test_node_that_cannot_encrypt_works_alone_says_why_and_does_not_connect() -> None:
+    first, second = pair(Disk(), Disk())
+    first.device.encryption_error = second.device.encryption_error = "no ESP"
+
+    await start_alone(first)
+
+    assert (first.device.status().is_primary, first.device.connection, first.problem()) == (
+        True,
+        "StandAlone",
+        "no ESP",
+    )
+    with pytest.raises(ResourceFailed, match="no ESP"):
+        await second.rebuild(REPLICAS[1])
+    first.device.encryption_error = ""
+    await first.followers()
+    assert first.device.connection == "WFConnection"
 
 
 def test_handler_lets_a_primary_continue_only_with_the_mark_and_notes_a_failed_disk(tmp_path: Path) -> None:

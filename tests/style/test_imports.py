@@ -19,7 +19,13 @@ from hatchling.builders.wheel import WheelBuilder
 import quorate
 
 HOMES = {
-    "cryptography": ["adapters.passwords", "adapters.pki", "adapters.encryption", "certificates"],
+    "cryptography": [
+        "adapters.passwords",
+        "adapters.pki",
+        "adapters.encryption",
+        "certificates",
+        "resources.replicated_disk.encryption",
+    ],
     "google": ["adapters.etcd.protobuf"],
     "h11": ["adapters.http_connection", "resource_host.facilities.program_http"],
     "h2": ["adapters.etcd.http2"],

@@ -38,6 +38,9 @@ class Replica(msgspec.Struct, frozen=True):
     """The name of the node."""
     address: str
     """The address at which this node reaches the other one."""
+    public_key: str | None = None
+    """What `public_key` has last returned on that node. None if that is unknown, or if no replica has a key. It is set
+    only in `ReplicatedType.replicas`."""
 
 
 class Promotion(msgspec.Struct, frozen=True):
@@ -191,6 +194,10 @@ class ReplicatedType(ResourceType):
         `MembersDoNotFollow`. Do no I/O: use only the results of earlier calls.
         """
         return False
+
+    def public_key(self) -> str:
+        """Return a key that the cluster passes to the other replicas, or "". It is not secret. Do no I/O."""
+        return ""
 
     def problem(self) -> str:
         """Return a problem that the administrator should know about, or "". Use only cached results.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import re
+import socket
 from collections.abc import Callable, Iterator
 
 import promises
@@ -27,6 +28,7 @@ for number in range(1_000_000):
     time.sleep(0.1)
 """
 """It reports to the serial port, which no fault of the network and no rule of the cluster holds back."""
+BLOCK_IN_CLEAR = b" " * 200
 COUNTER = """
 import os
 for name in os.listdir("/srv/data"):
@@ -138,6 +140,14 @@ class WrittenDisk:
         sums = {hashlib.sha256(self.machines.disk_file(n).read_bytes()[:size]).hexdigest() for n in (1, 2)}
         assert len(sums) == 1, "the two disks differ"
         self.machines.quorate("group", "start", "files")
+
+
+def check_nothing_in_clear(packets: list[bytes]) -> None:
+    """Check that IPv4 packets include ESP, but nothing readable of DRBD or of the program's blocks."""
+    port = (7788).to_bytes(2)
+    assert sum(len(one) for one in packets if one[9] == socket.IPPROTO_ESP) > 4096
+    assert not [one for one in packets if one[9] == socket.IPPROTO_TCP and port in {one[20:22], one[22:24]}]
+    assert not [one for one in packets if BLOCK_IN_CLEAR in one]
 
 
 @contextlib.contextmanager

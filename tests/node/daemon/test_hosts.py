@@ -28,6 +28,7 @@ from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.cluster.versions import PROTOCOL_RELEASE
 from quorate.model.records import KeyValue, Put, StorePosition, WatchEvent
 from quorate.model.resources.probation import settings_digest
+from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -514,6 +515,28 @@ async def test_standby_in_a_host_of_an_older_release_gets_no_second_instance(tmp
         node.own_writer.close()  # the host has crashed
         await until(lambda: bool(node.told_to_end))
         assert "d" not in node.loop._replicas._states, "so the new host opens it"
+
+
+async def test_replica_gets_each_new_public_key_and_can_tell_no_key_from_no_report(tmp_path: Path) -> None:
+    """A Replicated Disk connects in clear to a replica without a key, but not to one that has not reported."""
+    async with restarted(tmp_path, {}) as node:
+
+        def write(revision: int, key: str, value: Value) -> None:
+            node.loop.on_watch(StorePosition(1, revision), [WatchEvent(key, encode(value), revision)])
+            node.fleet.notifier.on_change([key])
+
+        def sent() -> list[dict[str, str]]:
+            return [one.public_keys for one in node.heard if isinstance(one, channel.Open) and one.resource_id == "d"]
+
+        await node.adopt()
+        disk = ResourceSpec(id="d", name="d", type="replicated_disk", group="x", is_replicated=True)
+        write(40, f"{keys.SPEC_RESOURCE}d", disk)
+        node.fleet.send_replica_order(ReplicaCommand(disk, OpenReplica()))
+        for revision, (number, key) in enumerate(((2, "b"), (1, ""), (1, "a")), 41):
+            write(revision, keys.replica_status_key(number, "d"), ReplicaStatus(incarnation="", public_key=key))
+
+        await until(lambda: len(sent()) == 4)
+        assert sent() == [{}, {"n2": "b"}, {"n2": "b", "n1": ""}, {"n2": "b", "n1": "a"}]
 
 
 async def server_is_searched_before_its_stop(node: Node) -> asyncio.Event:

@@ -34,6 +34,7 @@ class ReplicaState(LocalValue):
     is_exact: bool = True
     """False while the replica does not know its position, for example after a start."""
     has_crashed: bool = False
+    public_key: str = ""
     complete: bool = False
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""

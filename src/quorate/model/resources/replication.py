@@ -199,6 +199,8 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     """False while the replica does not know its position, for example after a start."""
     has_crashed: bool = False
     """True if a crash may have cost the replica acknowledged changes, although its position does not show that."""
+    public_key: str = ""
+    """The key with which the other replicas encrypt their connections to this one. Empty if it has none."""
     problem: str = ""
     """A problem that has persisted for some seconds, such as a failing step. Empty if there is none."""
     details: ReplicaDetails = EMPTY_REPLICA_DETAILS

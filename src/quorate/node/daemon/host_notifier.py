@@ -57,8 +57,15 @@ class HostNotifier:
             ),
             node_number=self._decisions.node,
             replicas={owner.name: owner.fabric_address for owner in owners},
+            public_keys=self._public_keys(spec.id),
             may_use_disk=not is_ocf_agent_type(spec.type) or may_use_disk(view, spec.group),
         )
+
+    def _public_keys(self, resource: str) -> dict[str, str]:
+        statuses = self._decisions.view.replicas.get(resource, {})
+        if not any(known.record.public_key for known in statuses.values()):
+            return {}
+        return {self.node_name(node): known.record.public_key for node, known in statuses.items()}
 
     def node_name(self, node: int) -> str:
         """Return the name of the node with this number."""
@@ -107,6 +114,8 @@ class HostNotifier:
                 yield key.removeprefix(keys.SPEC_RESOURCE)
             elif key.startswith(keys.SPEC_NODE):  # replicas know each other by name
                 yield from (known.record.id for known in view.resources.values() if known.record.is_replicated)
+            elif key.startswith(keys.STATUS) and self._public_keys(resource := key.partition("/replica/")[2]):
+                yield resource
             elif key.startswith(keys.SPEC_GROUP):
                 yield from view.resources_of.get(key.removeprefix(keys.SPEC_GROUP), {})
             elif key.startswith(keys.ASSIGNMENT) and instance_node(key) == self._decisions.node:

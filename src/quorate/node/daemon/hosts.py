@@ -274,6 +274,7 @@ class HostConnections:
             position=report.position or (),
             is_exact=report.position is not None,
             has_crashed=report.has_crashed,
+            public_key=report.public_key,
             complete=report.complete,
             has_data=report.has_data,
             fits=report.fits,

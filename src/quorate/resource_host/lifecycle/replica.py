@@ -266,7 +266,8 @@ class ReplicaRunner:
                 if self._step is not None and self._step.primary != primary.node:
                     break
                 if self._last_report is not None:
-                    self._host.report_replica(replace(self._last_report, details=self._details()))
+                    key = self._type.public_key()
+                    self._host.report_replica(replace(self._last_report, details=self._details(), public_key=key))
         finally:
             task.cancel()
             await asyncio.wait({task})
@@ -344,6 +345,7 @@ class ReplicaRunner:
             used_generation=self._saved.used_generation,
             position=position.order if position else None,
             has_crashed=position is not None and position.has_crashed,
+            public_key=self._type.public_key(),
             complete=self._saved.complete and (position is not None or fits),
             has_data=has_data,
             fits=fits and not self._awaits_rebuild,

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Literal, Protocol
 
 from quorate.files.drbd import DrbdStatus
 from quorate.resources.replicated_disk.content import DiskContent, DrbdMetadata
 from quorate.resources.replicated_disk.pair import DiskPosition
+from quorate.sdk.replicated_type import Replica
 
 PersistedReplicaState = DiskPosition | int | Literal["new", "failed"]
 """What a node's state file says about its DRBD replica: its last position as primary, or that it has no usable data.
@@ -63,6 +65,18 @@ class DrbdDevice(Protocol):
 
     async def down(self) -> None:
         """Take the device down. If processes still use the device, kill them and make all further I/O fail."""
+        ...
+
+    def public_key(self) -> str:
+        """Return the key that the peer needs for `encrypt`."""
+        ...
+
+    async def encrypt(self, own: str, peer: Replica, ports: Collection[int]) -> str:
+        """Pass only encrypted packets at these ports, unless the peer has no key. Return an error message, or ""."""
+        ...
+
+    async def renew_keys(self) -> None:
+        """Replace the keys of `encrypt`. That interrupts a connection."""
         ...
 
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:

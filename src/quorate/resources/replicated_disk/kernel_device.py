@@ -10,8 +10,8 @@ import os
 import re
 import secrets
 import shutil
-from collections.abc import Callable
-from functools import cache, partial
+from collections.abc import Callable, Collection
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Final, override
 
@@ -25,6 +25,7 @@ from quorate.resources.progress import wait_with_progress
 from quorate.resources.replicated_disk import connection
 from quorate.resources.replicated_disk.content import DRBD_BLOCK_BYTES, DiskContent, DrbdMetadata, parse_metadata
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
+from quorate.resources.replicated_disk.encryption import Encryption
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import DiskPosition
 from quorate.runtime import file_status
@@ -33,6 +34,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_executor import DiskExecutor, DiskNotResponding
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
+from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed, ResourceProblem
 
 DRBD_COMMAND_TIMEOUT_S: Final = 60.0
@@ -82,6 +84,10 @@ class KernelDrbdDevice(DrbdDevice):
     @property
     def _settings(self) -> Settings:
         return self._used or self._current_settings()
+
+    @cached_property
+    def _encryption(self) -> Encryption:
+        return Encryption(self._context.resource_id)
 
     @property
     def _markers(self) -> Path:
@@ -310,6 +316,18 @@ class KernelDrbdDevice(DrbdDevice):
         self._used = None
 
     @override
+    def public_key(self) -> str:
+        return self._encryption.public_key
+
+    @override
+    async def encrypt(self, own: str, peer: Replica, ports: Collection[int]) -> str:
+        return await in_thread(self._encryption.apply, own, peer, ports)
+
+    @override
+    async def renew_keys(self) -> None:
+        await in_thread(self._encryption.renew)
+
+    @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         addresses = [f"ipv6:[{one}]:{port}" if ":" in one else f"ipv4:{one}:{port}" for one in (own, peer)]
         (self._markers / drbd.CONNECTION_ADDRESSES_FILE).write_text(" ".join(addresses))
@@ -375,7 +393,8 @@ def drbd_version_error(text: str) -> str:
         return ""
     return (
         f"this node has DRBD {found[1] if found else 'of an unknown version'}, and only 8.4 was tried. DRBD 9 has "
-        "other commands, and other rules for a lost peer. Use the module that comes with Debian's kernel"
+        "other commands, and other rules for a lost peer. Boot a kernel that has DRBD 8.4, such as that of Debian 12 "
+        "or 13, and remove any other DRBD module (drbd-dkms, kmod-drbd). `modinfo drbd` shows the version"
     )
 
 

@@ -11,6 +11,7 @@ from quorate.model.resources.replicated_disks import drbd_device_path
 from quorate.model.text.amounts import format_size
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk.content import DiskContent, disk_not_empty_error
+from quorate.resources.replicated_disk.encryption import encryption_support_error
 from quorate.resources.replicated_disk.kernel_device import (
     MINOR_IN_USE_MESSAGE,
     drbd_version_error,
@@ -19,6 +20,7 @@ from quorate.resources.replicated_disk.kernel_device import (
 )
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.runtime import file_status
+from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceProblem
 
@@ -46,8 +48,9 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
 
 
 async def check_drbd(settings: Settings) -> NodeCheck:
-    """Check that DRBD 8.4 and its tools are installed, and that no other manager would start its devices."""
-    return _check("drbd_usable", "type", "DRBD 8.4 can be used", await _drbd_fault(settings))
+    """Check that DRBD 8.4, its tools and IPsec are usable, and that no other manager would start DRBD's devices."""
+    fault = await _drbd_fault(settings) or await in_thread(encryption_support_error)
+    return _check("drbd_usable", "type", "DRBD 8.4 can be used", fault)
 
 
 def check_disk_content(content: DiskContent, settings: Settings, node: str) -> tuple[NodeCheck, ...]:

@@ -38,6 +38,9 @@ class DiskReplica(ReplicatedType):
     _must_start_alone = False
     _problem = ""
     _growth_problem = ""
+    _encryption_problem = ""
+    _offered_port = 0
+    """The port of the last offer, which can be older than the property `port`."""
 
     @cached_property
     def device(self) -> DrbdDevice:
@@ -50,6 +53,7 @@ class DiskReplica(ReplicatedType):
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return this replica's replication position, or None if its disk is not up to date."""
+        await self._encrypt(self._peer)
         await self.device.follow_disk_size()
         found = await self._own_position()
         self._growth_problem = self.device.grow_file_system() if self._primary_position is not None else ""
@@ -95,9 +99,14 @@ class DiskReplica(ReplicatedType):
         return self._must_start_alone
 
     @override
+    def public_key(self) -> str:
+        """Return the key from which the peer derives the keys of the connection."""
+        return self.device.public_key()
+
+    @override
     def problem(self) -> str:
-        """Return a warning if the backing disk has failed or hangs, or if the file system does not grow."""
-        return self._problem or self.device.disk_hang() or self._growth_problem
+        """Return a warning if the disk has failed or hangs, encryption fails, or the file system does not grow."""
+        return self._problem or self.device.disk_hang() or self._encryption_problem or self._growth_problem
 
     async def _status_of_primary(self) -> DrbdStatus:
         """Return the primary's DRBD status. Report and raise ResourceFailed if the local device or disk is broken.
@@ -138,15 +147,24 @@ class DiskReplica(ReplicatedType):
     async def _connect(self, invitation: ConnectionOffer, *, discard_my_data: bool = False) -> None:
         if self.device.status() is None:
             await self.device.up()
+        peer = invitation.source if invitation.target == self._address else invitation.target
+        self._offered_port = invitation.port
+        await self._encrypt(next((one for one in self.replicas if one.address == peer), Replica("", peer)))
         status = self.device.status()
         if invitation == self._offer and status is not None and not status.is_standalone:
             return
         await self.device.disconnect()
-        peer = invitation.source if invitation.target == self._address else invitation.target
         self._offer, self._connected_to = invitation, peer
-        await self.device.connect(
-            self._address, peer, invitation.port, invitation.secret, discard_my_data=discard_my_data
-        )
+        if not self._encryption_problem:
+            await self.device.connect(
+                self._address, peer, invitation.port, invitation.secret, discard_my_data=discard_my_data
+            )
+
+    async def _encrypt(self, peer: Replica | None) -> None:
+        """Bring the keys of the connection up to date. This raises nothing, because a replica can work alone."""
+        if peer is not None and self._address:
+            ports = {drbd_port(self.context.properties), self._offered_port} - {0}
+            self._encryption_problem = await self.device.encrypt(self._address, peer, ports)
 
     async def _invalidate_secret(self) -> None:
         await self.device.replace_secret()

@@ -25,7 +25,7 @@ from quorate.resources.replicated_disk import node_checks
 from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, disk_not_empty_error
 from quorate.resources.replicated_disk.manifest import MANIFEST, Settings
 from quorate.resources.replicated_disk.pair import INITIAL_POSITION, RANK_PRIMARY, RANK_STANDBY, DiskPosition, PairState
-from quorate.resources.replicated_disk.standby import DiskStandby
+from quorate.resources.replicated_disk.standby import DiskStandby, firewall_advice
 from quorate.sdk.replicated_type import MembersDoNotFollow, Replica, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
@@ -48,10 +48,11 @@ class ReplicatedDisk(DiskStandby):
     @override
     async def check_readiness(self, request: ReadinessRequest) -> tuple[NodeCheck, ...]:
         """Check that DRBD would still start, and that a new connection reaches the peer's machine."""
-        settings = self.read_settings(Settings)
+        settings, port = self.read_settings(Settings), drbd_port(self.context.properties)
         # A connected DRBD does not listen, so a refusal shows that the packets pass.
-        paths = await check_connections(request, self.context.node, drbd_port(self.context.properties), may_refuse=True)
-        return await node_checks.check_drbd(settings), *paths
+        paths = await check_connections(request, self.context.node, port, may_refuse=True)
+        advised = (replace(one, reason=one.reason and f"{one.reason}; {firewall_advice(port)}") for one in paths)
+        return await node_checks.check_drbd(settings), *advised
 
     # ---------------------------------------------------------------- initial data
 

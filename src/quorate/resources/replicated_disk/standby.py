@@ -18,6 +18,11 @@ RESYNC_POLL_INTERVAL_S: Final = 0.25
 RESYNC_CONNECT_TIMEOUT_S: Final = 10.0
 
 
+def firewall_advice(port: int) -> str:
+    """Return what the firewalls must pass. They see each packet twice: encrypted, and then as TCP."""
+    return f"let the firewalls of both nodes accept TCP port {port} and ESP (IP protocol 50) from each other"
+
+
 class DiskStandby(DiskReplica):
     """This node's replica of one disk, in the standby role."""
 
@@ -82,11 +87,14 @@ class DiskStandby(DiskReplica):
             if status is not None and not status.has_disk:
                 raise ResourceFailed("its disk has failed during the resync; repair or replace it")
             if status is not None and status.is_connected:
+                await self._encrypt(self._peer)
                 waited_s, max_bytes = 0.0, max(max_bytes, status.out_of_sync_bytes)
                 percent = 100 * (max_bytes - status.out_of_sync_bytes) // max_bytes
                 self._progress = f"{percent} % of {format_size(max_bytes)}"
                 report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
             elif (waited_s := waited_s + RESYNC_POLL_INTERVAL_S) > RESYNC_CONNECT_TIMEOUT_S:
+                if self._offer is not None:  # after a revert to a snapshot, a node's packets count as replayed
+                    await self.device.renew_keys()
                 raise ResourceFailed(self._why_not_connected(primary))
             else:
                 await self._accept(primary)
@@ -119,7 +127,7 @@ class DiskStandby(DiskReplica):
     def _why_not_connected(self, primary: Replica) -> str:
         if self._offer is None:
             return f"the disk is not online on {primary.node}, so there is nothing to resync"
-        return f"DRBD does not reach {primary.node}; let both nodes accept TCP port {self._offer.port} from each other"
+        return self._encryption_problem or f"DRBD does not reach {primary.node}; {firewall_advice(self._offer.port)}"
 
     def _offer_from(self, primary: Replica) -> ConnectionOffer | None:
         found = self._pair.invitation if self._pair is not None else None

@@ -7,7 +7,7 @@ on the real kernel.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass, field
 from typing import Any, override
 
@@ -15,6 +15,7 @@ from quorate.files.drbd import DrbdStatus
 from quorate.model.base import replace
 from quorate.resources.replicated_disk.content import UUID_JUST_CREATED, DiskContent, DrbdMetadata, GenerationIds
 from quorate.resources.replicated_disk.device import DrbdDevice, PersistedReplicaState
+from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from simulator.replicated_disk.broken import Broken
 
@@ -76,6 +77,7 @@ class FakeDevice(DrbdDevice):
         self.note: PersistedReplicaState = "new"
         self.is_shut_down = self.has_markers = False
         self.peer, self.secret = self, ""
+        self.encryption_error = ""
         self._broken, self._acknowledged = broken, acknowledged
         self._reset()
 
@@ -352,6 +354,18 @@ class FakeDevice(DrbdDevice):
         await Turn()
         if self.has_markers:
             self.is_shut_down, self.has_markers = True, False
+
+    @override
+    def public_key(self) -> str:
+        return ""
+
+    @override
+    async def encrypt(self, own: str, peer: Replica, ports: Collection[int]) -> str:
+        return self.encryption_error
+
+    @override
+    async def renew_keys(self) -> None:
+        """Do nothing: keys that do not match are like a cut link."""
 
     @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:

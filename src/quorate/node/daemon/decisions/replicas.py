@@ -383,6 +383,7 @@ class ReplicaManager:
             has_data=state.complete or state.has_data,
             is_exact=state.is_exact,
             has_crashed=state.has_crashed,
+            public_key=state.public_key,
             problem=state.problem,
             details=state.details,
             request=state.request,
