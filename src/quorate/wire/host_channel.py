@@ -153,6 +153,8 @@ class Open(_Message, frozen=True, tag="open"):
     """Name of this node."""
     replicas: dict[str, str] = {}
     """The fabric address of each possible owner of a replicated resource, by the name of the node."""
+    public_keys: dict[str, str] = {}
+    """The public key that each replica has reported, by the name of the node. Empty if none has one."""
     may_use_disk: bool = True
     """False if the resource uses no disk or file system that the node releases when its lease expires."""
 
@@ -352,6 +354,7 @@ class ReplicaReport(_Message, frozen=True, tag="replica"):
     position: tuple[int, ...] | None = ()
     """None while the replica does not know its position."""
     has_crashed: bool = False
+    public_key: str = ""
     complete: bool = False
     has_data: bool = False
     """True if the node has data that the cluster does not know yet."""

@@ -55,6 +55,7 @@ class ResourceContext(LocalValue):
     is_alternative: bool = False
     node_number: int = 0
     replicas: Mapping[str, str] = {}
+    public_keys: Mapping[str, str] = {}
     may_use_disk: bool = True
 
 
@@ -370,5 +371,6 @@ def build_open_message(
         node=related_names.node,
         is_alternative=related_names.is_alternative,
         replicas=dict(related_names.replicas),
+        public_keys=dict(related_names.public_keys),
         may_use_disk=related_names.may_use_disk,
     )

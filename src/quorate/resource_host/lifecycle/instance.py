@@ -261,7 +261,9 @@ class Instance:
 
     def _update_replicas(self) -> None:
         if isinstance(self._type, ReplicatedType):
-            self._type.replicas = tuple(Replica(node, address) for node, address in self.spec.replicas.items())
+            self._type.replicas = tuple(
+                Replica(node, address, self.spec.public_keys.get(node)) for node, address in self.spec.replicas.items()
+            )
 
     def handle_event(self, event: phases.Event) -> None:
         """Pass an event to the resource's state machine, and execute the effects."""
