@@ -67,6 +67,13 @@ async def test_real_agent_with_a_wrong_password_fails_and_switches_nothing(contr
     assert "wrong horse" not in answer.detail
 
 
+async def test_error_of_a_real_agent_has_no_time_and_no_advice_for_its_command_line(controller):
+    answer = await call("fence_redfish", controller.parameters, "status", password="wrong horse")
+    assert answer.detail == "Unable to get PowerState: https://{ip}:{ipport}{systems_uri}".format_map(
+        controller.parameters
+    )
+
+
 @pytest.mark.parametrize("password", ['"in quotes"', "a=b ends with a blank "])
 async def test_real_agent_gets_a_password_without_any_change(controller: Controller, password: str) -> None:
     controller.password = password

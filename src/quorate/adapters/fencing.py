@@ -7,6 +7,7 @@ appears in the process list. Killing an agent also kills its descendants. Only t
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Mapping
 from pathlib import Path
 from typing import Final
@@ -26,6 +27,8 @@ MAX_OUTPUT_BYTES: Final = 1 << 16
 """Number of trailing bytes of an agent's output that are buffered.
 
 It is far higher than MAX_REPORTED_OUTPUT_CHARS, because passwords and empty lines are removed afterwards."""
+_NOISE: Final = re.compile(r"(?m)^[0-9-]{10} [0-9:,]{12} (ERROR: )?|Please use '-h' for usage")
+"""What the agents add to each error. With its time, the same error would be a new one after each check."""
 
 
 class FenceAgentRunner:
@@ -84,4 +87,5 @@ def output_tail(printed: bytes, inputs: Mapping[str, str], secrets: Collection[s
     values = [value for name, value in inputs.items() if name in secrets or is_secret_name(name)]
     values += [secret for value in inputs.values() for _, secret in secrets_in_text(value)]
     text = decode_complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
-    return " ".join(SecretMask(substrings_to_mask(values)).mask(text).split())[-MAX_REPORTED_OUTPUT_CHARS:]
+    masked = SecretMask(substrings_to_mask(values)).mask(text)
+    return " ".join(_NOISE.sub("", masked).split())[-MAX_REPORTED_OUTPUT_CHARS:]
