@@ -65,7 +65,7 @@ def password_dialog(here: str, name: str, roles: Mapping[str, str], form: Form) 
     sent_role = role if "role" in form or not name else ""  # without one, the user keeps the role
     problems = () if who else (error("answer_missing", where="name"),)
     if not name and who.casefold() in roles:
-        problems = (error("name_in_use", where="name", kind="user", name=who),)
+        problems = (error("name_in_use", where="name", kind="user", name=who, steps="choose another name"),)
     return Dialog(
         title="Change {}" if name else "Add a user",
         name=name,
