@@ -275,7 +275,7 @@ async def test_request_that_is_cut_off_leaves_a_true_message(window: Window, onl
         await window.rename_cluster()
         assert "not known if the change was made" in await page.get_by_role("dialog").inner_text(), path
     assert await history(window) == recorded
-    assert all("ERR_FAILED" in message for message in window.messages)
+    assert [message for message in window.messages if "ERR_FAILED" not in message] == []
 
 
 @pytest.mark.parametrize("path", first(1, ["/groups/web/restart", "/alerts/ops/delete", "/groups/web/maintenance"]))

@@ -13,7 +13,7 @@ import uvicorn
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import add_past
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from playwright.async_api import Browser, Page, ViewportSize, async_playwright, expect
+from playwright.async_api import Browser, ConsoleMessage, Page, ViewportSize, async_playwright, expect
 
 from quorate.adapters.passwords import hash_password
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
@@ -121,7 +121,12 @@ async def window(address: tuple[NodeInMemory, str], chromium: Browser) -> AsyncI
     page, messages = await context.new_page(), list[str]()
     page.set_default_timeout(TIMEOUT_MS)
     expect.set_options(timeout=TIMEOUT_MS)
-    page.on("console", lambda message: messages.append(f"{message.text} {message.location['url']}"))
+
+    def log(message: ConsoleMessage) -> None:
+        if not message.text.startswith("[DOM] Password"):  # advice on password managers, which must not fill a dialog
+            messages.append(f"{message.text} {message.location['url']}")
+
+    page.on("console", log)
     page.on("pageerror", lambda problem: messages.append(str(problem)))
     # One test signs in as a person does. The others need no time for this page.
     person: dict[str, str | float | bool] = {"name": "ann", "password": PASSWORD}
