@@ -37,6 +37,7 @@ nav:
       - howto/replicated-databases.md
       - howto/postgresql-backups.md
       - howto/postgresql-upgrade.md
+      - howto/redis.md
       - howto/shared-disks.md
       - howto/replicated-disk.md
       - howto/shares.md

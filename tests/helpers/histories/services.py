@@ -390,8 +390,11 @@ SERVICES: Final = (
 )
 
 SHOWN_ELSEWHERE: Final = {
-    "test_acknowledged_changes.py::test_redis_loses_at_most_its_last_seconds": ("redis", "replicated-databases.md"),
-    "test_acknowledged_changes.py::test_only_copy_of_commits_stays_until_a_person_discards_it": ("postgresql",),
+    "test_acknowledged_changes.py::test_redis_loses_at_most_its_last_seconds": ("redis", "redis.md"),
+    "test_acknowledged_changes.py::test_only_copy_of_commits_stays_until_a_person_discards_it": (
+        "postgresql",
+        "replicated-databases.md",
+    ),
     "test_database_restores.py::test_replicas_follow_a_restore_also_one_that_was_down_with_newer_data": (
         "postgresql-backups.md",
     ),
