@@ -1,4 +1,6 @@
-"""Two nodes with a witness host, whose node.toml says nothing about a watchdog. Machine 3 is also an NFS server."""
+"""Two nodes with a witness host, whose node.toml says nothing about a watchdog. Machine 3 has NFS and iSCSI."""
+
+import json
 
 import pytest
 from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, virtual_machines
@@ -6,6 +8,16 @@ from real_nodes.virtual_labs import ON_VIRTUAL_MACHINES, virtual_machines
 pytestmark = ON_VIRTUAL_MACHINES
 ARMED = "grep -lx active /sys/class/watchdog/*/state | sed 's/state$/identity/' | xargs -r cat"
 DISK = "/dev/disk/by-id/virtio-data1"
+IQN = "iqn.2000-01.test.lab"
+ISCSI_DISK = f"/dev/disk/by-path/ip-10.77.5.3:3260-iscsi-{IQN}:disks-lun-0"
+ISCSI_TARGET = f"""backstores/block create data {DISK}
+iscsi/ create {IQN}:disks
+cd iscsi/{IQN}:disks/tpg1
+luns/ create /backstores/block/data
+acls/ create {IQN}:node1
+acls/ create {IQN}:node2
+exit
+"""
 SLOW_STOP_S = 15
 SLOW_UNIT = f"""cat >/etc/systemd/system/slow.service <<END
 [Service]
@@ -36,7 +48,7 @@ chmod 755 /usr/local/bin/writer; systemctl daemon-reload; mount -a; sync
 """
 HANG = """own=
 for pid in $(find /sys/fs/cgroup/system.slice/quorate.service -name cgroup.procs -exec cat {} +); do
-    case $(readlink /proc/$pid/exe) in /usr/lib/quorate/*) own="$own $pid" ;; esac
+    case $(tr '\\0' ' ' </proc/$pid/cmdline) in /usr/lib/quorate/*) own="$own $pid" ;; esac
 done
 kill -STOP $own
 """
@@ -62,7 +74,7 @@ def armed(machines, node):
 
 
 def problems(machines):
-    return {one["code"] for one in machines.shown("status").get("problems", ())}
+    return {one["code"] for one in json.loads(machines.try_quorate("status", "--json").stdout).get("problems", ())}
 
 
 def group(machines, name, on=0):
@@ -128,12 +140,26 @@ def test_disk_without_a_reservation_waits_for_more_than_the_watchdog(machines):
         machines.run(node, f"mkfs.ext4 -q {DISK}; sync")
     said = machines.try_quorate("add", "files", "--disk", DISK, "--mount-point", "/srv/files")
     assert "disk_needs_fencing" in said.stdout + said.stderr
-    machines.quorate("group", "move", "files", "--to", "node1", "--wait")
-    machines.lab.power_off(1)
-    machines.confirm_off(1)
-    machines.until("it runs on node 2", lambda: group(machines, "files") == ("node2", "online"))
+    owner = int(group(machines, "files")[0].removeprefix("node"))
+    machines.lab.power_off(owner)
+    machines.confirm_off(owner)
+    machines.until("it runs on the other node", lambda: group(machines, "files") == (f"node{3 - owner}", "online"))
     machines.restore()
     remove(machines, "files")
+
+
+def test_reserved_disk_fails_over_with_the_watchdog_alone(machines, beacons):
+    machines.run(3, f"mkfs.ext4 -q {DISK}")
+    machines.run(3, "targetcli; mkdir -p $(cat /sys/kernel/config/target/dbroot)/pr", text=ISCSI_TARGET)
+    for node in (1, 2):
+        machines.run(node, "iscsiadm --mode discovery --type sendtargets --portal 10.77.5.3 --login; udevadm settle")
+    beacons.add("reserved", 1, "--disk", ISCSI_DISK, "--mount-point", "/srv/reserved", file="/srv/reserved/steps")
+    assert not problems(machines) & {"disk_needs_fencing", "watchdog_missing"}
+    machines.lab.power_off(1)
+    lost_s = machines.now_s()
+    beacons.until_on("reserved", 2)
+    print(f"the takeover took {machines.now_s() - lost_s:.0f} s")
+    beacons.check_file("reserved", 2, "/srv/reserved/steps")
 
 
 def test_dirty_pages_of_a_network_mount_never_reach_the_server_after_the_takeover(machines):
