@@ -22,7 +22,7 @@ GUIDES: Final = ("howto/", "explanation/concepts/", "explanation/quorum/", "expl
 GUIDE_BOOST: Final = 8
 BACKGROUND: Final = {
     "explanation/threats/": "Threat model",
-    "explanation/weaknesses/": "Known limitations",
+    "explanation/weaknesses/": "Guarantees and limits",
     "reference/rest-routes/": "REST reference",
     "reference/type-reference/": "SDK reference",
 }

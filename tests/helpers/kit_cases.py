@@ -128,7 +128,7 @@ CASES: Final = {
         properties={"provider": "command", "address": "192.0.2.7", "command_line": "/bin/true", "start_wait_ms": 1000}
     ),
     "probe_port": Case(properties={"port": 61000}),
-    # Podman's own mounts stay after a kill (docs/explanation/weaknesses.md). With vfs and this option, it makes none.
+    # Podman's own mounts stay after a kill (docs/howto/containers.md). With vfs and this option, it makes none.
     "container": Case(
         properties={
             "image": "localhost/box:1",
