@@ -64,6 +64,10 @@ def test_amount_is_shown_in_the_largest_unit_that_keeps_it_exact(amount: int, un
         ("cluster setup", "cluster create"),
         ("stop web", "group stop GROUP"),
         ("stonith", "fence list"),
+        ("switchover db", "group move GROUP --to NODE"),
+        ("failover db", "group move GROUP --to NODE"),
+        ("backup", "cluster backup --to FILE, or quorate postgresql backup GROUP"),
+        ("version", "--version"),
         ("property set a=1", "cluster set NAME=VALUE"),
         ("property set maintenance-mode=true", "cluster maintenance"),
         ("property set maintenance-mode=false", "cluster maintenance --off"),
@@ -71,6 +75,12 @@ def test_amount_is_shown_in_the_largest_unit_that_keeps_it_exact(amount: int, un
 )
 def test_verb_of_another_program_gets_the_right_command_as_a_suggestion(typed: str, meant: str) -> None:
     assert f"did you mean quorate {meant}?" in CliRunner().invoke(main, typed.split(), prog_name="quorate").stderr
+
+
+@pytest.mark.parametrize(("typed", "shell"), [("completion", "bash"), ("completion zsh", "zsh")])
+def test_completion_gets_the_line_that_enables_it_as_a_suggestion(typed: str, shell: str) -> None:
+    said = CliRunner().invoke(main, typed.split(), prog_name="quorate").stderr
+    assert f'did you mean eval "$(_QUORATE_COMPLETE={shell}_source quorate)"?' in said
 
 
 @pytest.mark.slow

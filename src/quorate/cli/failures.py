@@ -36,6 +36,8 @@ UNKNOWN_COMMAND_SUGGESTIONS: Final = {
     **dict.fromkeys(("cluster status", "cluster show", "cluster state", "mon", "list", "show", "info"), "status"),
     **dict.fromkeys(("log", "resource log", "resource logs", "group log", "group logs"), "logs NAME"),
     **dict.fromkeys(("resource move", "resource migrate", "resource relocate"), "group move GROUP --to NODE"),
+    **dict.fromkeys(("switchover", "failover"), "group move GROUP --to NODE"),
+    "backup": "cluster backup --to FILE, or quorate postgresql backup GROUP",
     **dict.fromkeys(("resource ban", "resource clear"), "resource set RESOURCE --possible-owner NODE,NODE"),
     "constraint": "group set GROUP preferred_owners=NODE,NODE",
     **dict.fromkeys(("cluster node", "cluster join", "join", "host"), "node add HOST"),
@@ -132,6 +134,10 @@ def _suggest_command(noun: str, word: str, known: Collection[str], typed: Collec
     """
     if word == "property" and (mode := next((one for one in typed if one.startswith("maintenance-mode=")), "")):
         return "quorate cluster maintenance" + " --off" * mode.endswith(("=", "=false"))
+    if not noun and word == "version":
+        return "quorate --version"
+    if not noun and word == "completion":
+        return f'eval "$(_QUORATE_COMPLETE={"zsh" if "zsh" in typed else "bash"}_source quorate)"'
     if meant := UNKNOWN_COMMAND_SUGGESTIONS.get(f"{noun} {word}".strip()):
         return f"quorate {meant}"
     same = (verb for verbs in _SYNONYMS if noun and word in verbs for verb in verbs if verb in known)
