@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import json
 from dataclasses import replace
 from pathlib import Path
 
@@ -105,6 +106,15 @@ def test_every_time_of_the_lease_reaches_the_next_program(loop: SentinelLoop, tm
     write(tmp_path / "state", dataclasses.replace(state, loop=dataclasses.replace(state.loop, lease=lease)), KEY)
     loop.lease.restore(read(tmp_path / "state", KEY).loop.lease)
     assert loop.lease.state() == lease
+
+
+@pytest.mark.parametrize("demands_watchdog", [False, True])
+def test_release_2_0_takes_over_only_if_it_would_leave_no_watchdog_unfed(loop, tmp_path, demands_watchdog):
+    state = replace(state_of(loop), demands_watchdog=demands_watchdog)
+    write(tmp_path / "state", state, KEY)
+    is_read_by_2_0 = json.loads((tmp_path / "state").read_text())["format"] == 2
+    assert is_read_by_2_0 != demands_watchdog
+    assert read(tmp_path / "state", KEY) == state
 
 
 def test_damaged_or_foreign_state_is_refused(loop: SentinelLoop, tmp_path: Path) -> None:

@@ -283,6 +283,30 @@ def test_node_that_stops_withdraws_a_promise_that_its_sentinel_would_not_outlast
     assert (bool(armed.armed()), bool(armed.timeout_s)) == (stays_armed, stays_armed)
 
 
+def test_sentinel_that_stops_stays_for_the_stop_time_and_no_longer(armed):
+    armed.confirm(20.0)
+    armed.lease.revoke("test", armed.now)
+    armed.run(19.0, has_lease=False)
+    assert armed.feeder.allows_stop(armed.lease, armed.now)
+    armed.run(2.0, has_lease=False)
+    assert not armed.feeder.allows_stop(armed.lease, armed.now)
+
+
+def test_sentinel_without_a_watchdog_does_not_stay_for_stop_commands(machine):
+    machine.start()
+    machine.lease.revoke("test", machine.now)
+    assert not machine.feeder.allows_stop(machine.lease, machine.now)
+
+
+def test_only_a_watchdog_that_groups_need_keeps_release_2_0_from_taking_over(armed):
+    assert armed.feeder.is_in_demand
+    armed.confirm(math.inf)
+    assert not armed.feeder.is_in_demand
+    armed.start(watchdog="/dev/watchdog0")
+    armed.run()
+    assert (armed.armed(), armed.feeder.is_in_demand) == (["/dev/watchdog0"], False)
+
+
 def test_watchdog_is_disarmed_by_a_clean_stop_only(armed):
     armed.feeder.close(safe=False)
     assert armed.armed()

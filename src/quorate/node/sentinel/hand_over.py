@@ -29,6 +29,8 @@ MAX_PASSED_SOCKETS: Final = 250
 The peers of any further sockets reconnect and report everything again."""
 STATE_FORMAT_VERSION: Final = 2
 """The file's format version. A release with another format rejects the state, so the running release stays."""
+WATCHDOG_FORMAT_VERSION: Final = 3
+"""The same format while groups need a watchdog. Release 2.0 must reject it: it would let the armed device expire."""
 _LEASE_TIMES_AFTER_1_X: Final = ("kept_until", "lapsed_at", "links_due_at", "gap_at")
 
 ConfigMessage = channel.SetPeerAddresses | channel.SetHeartbeatTimings | SuspendLimits
@@ -73,6 +75,8 @@ class HandOverState:
     """The ID of the re-exec request."""
     stand_in: int = 0
     """The PID of the forked process that acted as the sentinel during the exec, and now exits."""
+    demands_watchdog: bool = False
+    """True if the next program must feed a watchdog that node.toml does not name."""
 
     def descriptors(self) -> tuple[int, ...]:
         """Return all file descriptors that are handed over."""
@@ -108,7 +112,7 @@ def write(path: Path, state: HandOverState, key: bytes) -> None:
 def _encoded(state: HandOverState, key: bytes) -> dict[str, object]:
     loop, lease = state.loop, state.loop.lease
     return {
-        "format": STATE_FORMAT_VERSION,
+        "format": WATCHDOG_FORMAT_VERSION if state.demands_watchdog else STATE_FORMAT_VERSION,
         "order": channel.encode(lease.order).decode(),
         "lease_until": lease.lease_until,
         **{name: getattr(lease, name) for name in _LEASE_TIMES_AFTER_1_X},
@@ -143,7 +147,7 @@ def read(path: Path, key: bytes) -> HandOverState:
     """Read the sentinel's re-exec state from a file. `key` is the heartbeat key. Raises `InvalidHandOverState`."""
     try:
         raw = json.loads(path.read_text())
-        if raw["format"] != STATE_FORMAT_VERSION:
+        if raw["format"] not in {STATE_FORMAT_VERSION, WATCHDOG_FORMAT_VERSION}:
             raise InvalidHandOverState(f"the format {raw['format']} is unknown")
         return HandOverState(
             loop=_loop(raw, key),
@@ -157,6 +161,7 @@ def read(path: Path, key: bytes) -> HandOverState:
             routes={int(node): str(network) for node, network in raw["routes"].items()},
             request=str(raw["request"]),
             stand_in=int(raw["stand_in"]),
+            demands_watchdog=raw["format"] == WATCHDOG_FORMAT_VERSION,
         )
     except (
         OSError,

@@ -246,6 +246,7 @@ class Sentinel:
             lock=self._lock,
             routes=dict(self._fabric.choice.chosen),
             end=ShutdownState(self._stop_deadline, self._stopping, self.exit_status, self._archive_suffix),
+            demands_watchdog=self._watchdog.is_in_demand,
         )
 
     # ---------------------------------------------------------------- the loop
@@ -281,7 +282,8 @@ class Sentinel:
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._run_periodic_checks(now)
-        may_still_end = self._handles_server.is_terminating and bool(self._kill_at)
+        has_time = bool(self._kill_at) or self._watchdog.allows_stop(self.loop.lease, now)
+        may_still_end = self._handles_server.is_terminating and has_time
         self.done = self._stopping and not self._processes.children.running() and not may_still_end
 
     def _needs_check(self, now: float) -> bool:

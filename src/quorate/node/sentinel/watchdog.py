@@ -65,6 +65,11 @@ class WatchdogFeeder:
         """How long other nodes must wait for this watchdog, or 0.0; and its condition."""
         return self._promise.timeout_s(self.armed_s), self._condition
 
+    @property
+    def is_in_demand(self) -> bool:
+        """True if groups need a watchdog that node.toml does not name."""
+        return self._promise.must_be_armed and not self._named
+
     # ---------------------------------------------------------------- start and end
 
     def take_over(self) -> None:
@@ -105,6 +110,10 @@ class WatchdogFeeder:
         if self._promise.offered_stop_s > limit_s:
             self._offer(math.inf)
 
+    def allows_stop(self, lease: Lease, now: float) -> bool:
+        """Return True while stop commands have time left. A sentinel that exits now would cause a reset."""
+        return self._device is not None and self._promise.is_stop_on_time(lease.run_until, now)
+
     def close(self, *, safe: bool) -> None:
         """Disarm the watchdog at shutdown, unless resources may still be running (`safe` is False)."""
         if self._device is not None and not safe:
@@ -140,7 +149,7 @@ class WatchdogFeeder:
             if self._reap_modprobe(now) if self._modprobe else now >= self._search_at:
                 self._search(now)
         elif now - self._fed_at >= self.armed_s / WATCHDOG_FEEDS_PER_TIMEOUT and (
-            lease.is_safe(now) or self._promise.is_stop_on_time(lease.run_until, now)
+            lease.is_safe(now) or self.allows_stop(lease, now)
         ):
             try:
                 self._device.signal()
