@@ -21,7 +21,9 @@ def route(protocol: int, flags: int) -> bytes:
 
 
 def test_route_is_saved_without_the_state_of_its_links() -> None:
-    assert parse_route(route(BOOT, ON_LINK | LINK_DOWN)) == StaticRoute(route(BOOT, ON_LINK), "192.0.2.100")
+    saved = parse_route(route(BOOT, ON_LINK | LINK_DOWN))
+    assert isinstance(saved, StaticRoute)
+    assert (saved.request, saved.source) == (route(BOOT, ON_LINK), "192.0.2.100")
 
 
 @pytest.mark.parametrize(("protocol", "flags"), [(KERNEL, 0), (BIRD, 0), (BOOT, CACHED)])
