@@ -37,6 +37,12 @@ def with_submounts(mounts: Sequence[Mount]) -> list[Mount]:
     return list(reversed(found.values()))
 
 
+def mounts_over(mount: Mount) -> list[Mount]:
+    """Return the mounts that are stacked on this mount and show other files, the topmost first. May raise OSError."""
+    stacked = (one for one in with_submounts([mount]) if one.point == mount.point)
+    return [one for one in stacked if (one.device, one.root) != (mount.device, mount.root)]
+
+
 def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
     """Unmount these mounts and their submounts. Return an error message for each failure. May raise OSError.
 

@@ -34,7 +34,7 @@ from quorate.files.mounts import (
     mounts_of_source,
 )
 from quorate.files.paths import locate_file
-from quorate.files.unmounting import unmount_all, with_submounts
+from quorate.files.unmounting import mounts_over, unmount_all, with_submounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.disk_monitor import DiskMonitor
 from quorate.resource_host.facilities.handles import HandlesClient
@@ -145,6 +145,8 @@ class MountManager(Mounts):
         here = next((mount for mount in mounts if mount.point == self._points.get(point)), None)
         if here is None:
             return f"{device} is not mounted on {point}"
+        if others := mounts_over(here):
+            return f"{others[0].source} is mounted over {point}, and hides {device}"
         if here.options >= {"rw", "ro"}:  # the mount is read-write, but its superblock has become read-only
             return (
                 f"the kernel has made {point} read-only, because {device} has reported errors or is corrupt; see dmesg"
@@ -172,6 +174,8 @@ class MountManager(Mounts):
             )
         if mounts:
             await self._remove_mounts(path, handle)
+        if other := next((mount for mount in all_mounts() if mount.point == own and _must_stay_visible(mount)), None):
+            raise MountFailed(f"{other.source} is already mounted on {point}; unmount it, or set another mount_point")
         self._require_lease()
         try:
             directory, place, is_guarded = await in_thread(_open_mount_point, point)
@@ -356,6 +360,12 @@ class MountManager(Mounts):
         handle = self._held.pop(path, None)
         if handle is not None:
             await self._handles.release(self._resource_id, handle)
+
+
+def _must_stay_visible(mount: Mount) -> bool:
+    """Return True for a working disk or network file system. It can belong to another resource."""
+    has_storage = mount.source.startswith("/") or mount.type.startswith("nfs")
+    return has_storage and mount.root == Path("/") and not file_systems.was_shut_down(mount)
 
 
 def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
