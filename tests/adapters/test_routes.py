@@ -186,6 +186,16 @@ def test_saved_route_returns_on_an_interface_that_was_created_again(cable: tuple
     assert f"198.51.100.0/24 via {client.own} dev link0 src {owner.own}" in shown(owner, "route")
 
 
+def test_saved_multipath_route_returns_on_an_interface_that_was_created_again(cable) -> None:
+    owner, client = cable
+    hops = (f"nexthop via {client.own} dev link0 weight 2", "nexthop via 203.0.113.1 dev link0 weight 1 onlink")
+    run("ip", "-n", owner.name, "route", "add", "198.51.100.0/24", "src", owner.own, *" ".join(hops).split())
+    saved = owner.inside(list_static_routes)
+    create_again(cable)
+    owner.inside(lambda: restore_routes(saved))
+    assert all(hop in shown(owner, "route") for hop in hops)
+
+
 def test_route_on_a_network_that_is_gone_does_not_keep_other_routes_away(cable: tuple[Namespace, Namespace]) -> None:
     owner, client = cable
     networks = {1: {"a": owner.own}, 2: {"b": "203.0.113.2"}, 3: {"a": client.own}}

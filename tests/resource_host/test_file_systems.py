@@ -161,6 +161,48 @@ def stays_online(service: ServiceEnd) -> None:
     assert {one.state for one in service.seen if isinstance(one, StateReport)} <= {ReportedState.ONLINE}
 
 
+def test_file_system_that_another_one_hides_fails_and_is_mounted_anew(
+    service: ServiceEnd, disk: tuple[str, str], tmp_path: Path
+) -> None:
+    point = tmp_path / "data"
+    bring_online(service, replace(opened(disk, point), looks_alive_poll_interval_ms=20))
+    (point / "kept").write_text("kept")
+    subprocess.run(("sync", "--file-system", point), check=True)
+    mount("-t", "tmpfs", "other", point)
+    assert f"other is mounted over {point}" in service.state(ReportedState.FAILED).detail
+    service.send(Online("r", 2))
+    service.state(ReportedState.ONLINE)
+    assert (point / "kept").read_text() == "kept"
+    service.send(Offline("r", 2))
+    service.state(ReportedState.OFFLINE)
+
+
+def test_sentinel_ends_a_file_system_that_another_one_hides(disk: tuple[str, str], tmp_path: Path) -> None:
+    device, number, point = disk[0], file_systems.device_number(disk[0]), tmp_path / "data"
+    mount("--mkdir", device, point)
+    mount("-t", "tmpfs", "other", point)
+    with writer(point):
+        handle = file_systems.fork_device_release(device, number)
+        ending = os.waitid(_compat.P_PIDFD, handle, os.WEXITED)
+        os.close(handle)
+    assert ending is not None
+    assert (ending.si_status, file_systems.is_released(device)) == (0, True)
+
+
+@pytest.mark.parametrize("disk", ["ext4"], indirect=True)
+def test_disk_is_not_mounted_over_another_disk(service: ServiceEnd, disk: tuple[str, str], tmp_path: Path) -> None:
+    point, image = tmp_path / "data", tmp_path / "other"
+    subprocess.run(("mkfs.ext4", "-q", image, "8M"), check=True)
+    mount("--mkdir", "-o", "loop", image, point)
+    other = find_containing_mount(point)
+    try:
+        service.send(opened(disk, point), Online("r", 1))
+        assert f"{other.source} is already mounted on {point}" in service.state(ReportedState.FAILED).detail
+        assert find_containing_mount(point) == other
+    finally:
+        unmount_all([other])
+
+
 @pytest.mark.parametrize("disk", ["ext4"], indirect=True)
 def test_mount_point_may_be_a_link_of_root_but_not_of_another_user(
     service: ServiceEnd, disk: tuple[str, str], tmp_path: Path

@@ -36,7 +36,7 @@ from quorate.files.mounts import (
     mounts_of_device,
     mounts_of_source,
 )
-from quorate.files.unmounting import unmount_all, with_submounts
+from quorate.files.unmounting import mounts_over, unmount_all, with_submounts
 from quorate.runtime import file_status
 
 SHUTDOWN_CAPABLE_FS_TYPES: Final = frozenset({"ext4", "xfs"})
@@ -152,10 +152,11 @@ def has_file_system_failed(mount: Mount) -> bool:
 def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
     """Shut down an ext4 or XFS file system by ioctl, so that all further I/O fails. May raise OSError.
 
-    With `flush`, write dirty data first.
+    With `flush`, write dirty data first. A file system that hides this one is unmounted, and its users are killed.
     """
     if mount.type not in SHUTDOWN_CAPABLE_FS_TYPES:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
+    _uncover(mount)
     try:
         directory = os.open(mount.point, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError as problem:
@@ -174,6 +175,16 @@ def shut_down_file_system(mount: Mount, *, flush: bool = False) -> None:
     finally:
         os.close(directory)
     _write_shutdown_marker(mount)
+
+
+def _uncover(mount: Mount) -> None:
+    """Remove other file systems from the mount point, because the ioctl needs a path that leads to this one."""
+    for attempt in range(MAX_UNMOUNT_ATTEMPTS):
+        if not (others := [one for one in mounts_over(mount) if one.device != mount.device]):
+            return
+        if attempt:
+            time.sleep(UNMOUNT_RETRY_DELAY_S)
+        _kill_and_unmount(others)
 
 
 def shut_down_fs_by_fd(directory: int, *, flush: bool = False) -> None:

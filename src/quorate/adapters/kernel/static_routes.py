@@ -33,6 +33,7 @@ _ON_LINK: Final = 0x4
 """RTNH_F_ONLINK, the only configurable route flag. The others report state, and the kernel rejects them."""
 _CACHED: Final = 0x200
 _HOP = struct.Struct("=HB")  # the beginning of struct rtnexthop: length and flags
+_HOP_INDEX_AT: Final = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +44,8 @@ class StaticRoute:
     source: str
     device: str = ""
     """The name of its interface, which `request` then omits. An interface that is created again has a new index."""
+    hop_devices: tuple[str, ...] = ()
+    """The names of the interfaces of a multipath route, one for each next hop in `request`."""
 
 
 def list_static_routes() -> list[StaticRoute] | None:
@@ -76,16 +79,40 @@ def parse_route(listed: bytes, name_of: Callable[[bytes], str] = _device_name) -
     refused |= {_DEVICE} if device else set()
     attributes = b"".join(netlink.encode_attribute(kind, value) for kind, value in found.items() if kind not in refused)
     source = netlink.format_address(found[_SOURCE]) if _SOURCE in found else ""
-    return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source, device)
+    hops = _split_hops(found[_MULTIPATH]) if _MULTIPATH in found.keys() - refused else ()
+    hop_devices = tuple(name_of(bytes(hop[_HOP_INDEX_AT : _HOP_INDEX_AT + _INDEX.size])) for hop in hops)
+    return StaticRoute(_HEADER.pack(header, flags & _ON_LINK) + attributes, source, device, hop_devices)
+
+
+def _split_hops(next_hops: bytes) -> list[bytearray]:
+    hops, start = list[bytearray](), 0
+    while start < len(next_hops):
+        length, _ = _HOP.unpack_from(next_hops, start)
+        hops.append(bytearray(next_hops[start : start + length]))
+        start += length
+    return hops
 
 
 def _without_states(next_hops: bytes) -> bytes:
-    hops, start = bytearray(next_hops), 0
-    while start < len(hops):
-        length, flags = _HOP.unpack_from(hops, start)
-        _HOP.pack_into(hops, start, length, flags & _ON_LINK)
-        start += length
-    return bytes(hops)
+    hops = _split_hops(next_hops)
+    for hop in hops:
+        length, flags = _HOP.unpack_from(hop)
+        _HOP.pack_into(hop, 0, length, flags & _ON_LINK)
+    return b"".join(hops)
+
+
+def _current_request(route: StaticRoute) -> bytes:
+    """Return the route's request with the indexes that its interfaces have now. Raises OSError if one is gone."""
+    found = netlink.parse_attributes(route.request[_HEADER.size :])
+    if route.device:
+        found[_DEVICE] = _INDEX.pack(socket.if_nametoindex(route.device))
+    if route.hop_devices:
+        hops = _split_hops(found[_MULTIPATH])
+        for hop, device in zip(hops, route.hop_devices, strict=True):
+            if device:
+                _INDEX.pack_into(hop, _HOP_INDEX_AT, socket.if_nametoindex(device))
+        found[_MULTIPATH] = b"".join(hops)
+    return route.request[: _HEADER.size] + b"".join(itertools.starmap(netlink.encode_attribute, found.items()))
 
 
 def restore_routes(routes: Iterable[StaticRoute]) -> None:
@@ -94,7 +121,4 @@ def restore_routes(routes: Iterable[StaticRoute]) -> None:
         for route in sorted(routes, key=lambda one: -one.request[_SCOPE_AT]):  # the route to a gateway comes first
             how = netlink.NLM_F_REPLACE if route.request[_FAMILY_AT] == socket.AF_INET6 else netlink.NLM_F_APPEND
             with contextlib.suppress(OSError):
-                request = route.request
-                if route.device:
-                    request += netlink.encode_attribute(_DEVICE, _INDEX.pack(socket.if_nametoindex(route.device)))
-                kernel.change(_NEW_ROUTE, netlink.NLM_F_CREATE | how, request)
+                kernel.change(_NEW_ROUTE, netlink.NLM_F_CREATE | how, _current_request(route))
