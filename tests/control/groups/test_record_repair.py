@@ -4,10 +4,12 @@ import pytest
 from in_memory.commands_run import make_group, make_resource, problems_of, run
 from in_memory.node_in_memory import faces_world
 
+from quorate.control.execution.change import put
 from quorate.control.groups.group import start_group, stop_group
 from quorate.control.nodes.confirm_off import confirm_node_off
 from quorate.control.queries.status import cluster_status
 from quorate.model import keys
+from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.schema.nodes import ConfirmPowerOffRequest
 
@@ -49,6 +51,22 @@ async def test_group_stays_with_the_node_that_had_it_last(world, command, read_a
     after = world.view.assignments[group].record
     assert (world.view.corrupt, after.owner, after.incarnation) == ({}, 2, before.incarnation)
     assert after.number > before.number + 3, "nodes may have seen the assignments of an unfinished move"
+
+
+@pytest.mark.parametrize(("proof", "is_refused"), [("lease_over", True), ("confirmed", False)])
+async def test_assignment_is_not_repaired_while_a_lost_node_may_have_a_newer_one(world, proof, is_refused):
+    group = world.group_id("web")
+    await world.assign("web", 3, number=3)
+    spec = replace(world.view.groups[group].record, required_proof="fenced")
+    lost = replace(world.view.authority.members[3].record, state="down", proof=proof)
+    await world.store.commit((), [put(keys.SPEC_GROUP + group, spec), put(keys.member_key(3), lost)])
+    await damage(world, keys.ASSIGNMENT + group, read_again=True)
+    repair = run(world, lambda view, change: stop_group(view, "web", change))
+    if is_refused:
+        assert [one.code for one in await problems_of(world, repair)] == ["last_owner_unknown"]
+    else:
+        await repair
+    assert bool(world.view.corrupt) == is_refused
 
 
 @both_caches

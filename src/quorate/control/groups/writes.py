@@ -9,14 +9,15 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, put, with_audit
 from quorate.control.execution.lookup import guard_desired_state, guard_group
-from quorate.core.failover.unreadable import restored_assignment, unreadable_assignments
+from quorate.core.failover.unreadable import restored_assignment, unreadable_assignments, unreported_owners
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster.nodes import NodeIntent, NodeSpec
-from quorate.model.problems import Problem
+from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Delete, Guard, Put, Write, unchanged_guard
 from quorate.model.resources.clones import instance_node, strip_instance_suffix
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
@@ -47,6 +48,8 @@ def change_group_intent(
         other_writes = (Put(keys.ASSIGNMENT_WRITE_GUARD, b"{}"),)
     for own in unreadable_assignments(view, group) if verb in {"online", "offline"} and kind == "group" else ():
         key, restored = keys.ASSIGNMENT + own, restored_assignment(view, own, change_context.at_s)
+        if lost := unreported_owners(view, own, restored):
+            raise Refused([error("last_owner_unknown", group=name, node=node_name(view, node)) for node in lost])
         reports = (
             unchanged_guard(keys.group_status_key(node, own), view.facts.get((node, own))) for node in view.nodes
         )

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.failover.decision import DecisionResult
+from quorate.core.fencing.required_proof import meets_proof_level, proof_level_on
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.resources.clones import strip_instance_suffix
@@ -44,6 +45,22 @@ def unreadable_assignments(view: ClusterView, group: str) -> list[str]:
     """Return the ids of the group and of its instances whose assignments cannot be decoded."""
     found = (key.removeprefix(keys.ASSIGNMENT) for key in view.corrupt if key.startswith(keys.ASSIGNMENT))
     return sorted(own for own in found if strip_instance_suffix(own) == group)
+
+
+def unreported_owners(view: ClusterView, group: str, restored: Assignment | None) -> list[int]:
+    """Return the lost nodes that may run the group, although `restored` names another one.
+
+    An owner reports its assignment a moment after it has begun to start the group, and can be lost in between.
+    """
+    if group in view.assignments:
+        return []  # the cache has the last readable assignment
+    found = []
+    for node, known in sorted(view.authority.members.items()):
+        member, level = known.record, proof_level_on(view, group, node)
+        is_lost = member.suspicion is not None if member.state == "up" else not meets_proof_level(member.proof, level)
+        if is_lost and (restored is None or restored.owner != node):
+            found.append(node)
+    return found
 
 
 def restored_assignment(view: ClusterView, group: str, wall_s: float) -> Assignment | None:

@@ -184,6 +184,12 @@ PROBLEMS: Final[Messages] = {
         cause="The dry run of a rolling restart shows only the effects of its last step.",
         remedy="expect a short interruption of writers at the switchover",
     ),
+    "last_owner_unknown": Message(
+        "the assignment of group {group} cannot be repaired, because the lost {node!n} may run the group",
+        cause="The record is unreadable, and a node can be lost before it has reported a new group.",
+        remedy="start the node; or power it off, and run: quorate node confirm-off {node!q}",
+        status=409,
+    ),
     "procedure_under_way": Message(
         "the cluster is already deleting group {group}, or restarting its replicas",
         cause="A group can have only one such operation at a time.",
