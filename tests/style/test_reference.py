@@ -14,6 +14,7 @@ import quorate.schema
 from quorate.core.authority.timings import PROFILES
 from quorate.model.base import Value
 from quorate.model.cluster.drills import DrillState
+from quorate.model.cluster.procedures import ProcedureState
 from quorate.model.cluster.topology import InterfaceState, NetworkState
 from quorate.model.monitoring.incident import IncidentOutcome
 from quorate.model.resources.workload import DisplayResourceState, GroupState
@@ -99,6 +100,7 @@ STATES = {
         TokenState,
         JobRunState,
         DrillState,
+        ProcedureState,
         CheckDisplayState,
     ),
     "../howto/readiness.md": (ReadinessState, DriftState),

@@ -461,6 +461,7 @@ async def test_default_timeout_grows_to_what_the_agent_allows_itself(needs_s, se
 @pytest.mark.parametrize(
     ("is_virtual", "is_on", "waits"), [(True, False, True), (True, True, False), (False, False, False)]
 )
+@pytest.mark.usefixtures("in_virtual_time")
 async def test_guest_that_is_found_off_counts_as_fenced_only_after_its_lease(is_virtual, is_on, waits):
     async with world(device("pdu")) as made:
         made.agents.plugs["7"] = is_on
@@ -472,9 +473,8 @@ async def test_guest_that_is_found_off_counts_as_fenced_only_after_its_lease(is_
             await asyncio.sleep(1.0)
             await made.look()
 
-        with virtual_time():
-            began = asyncio.get_running_loop().time()
-            assert await made.keeper(stepped).fence(FenceTarget(3, "3.a", SUSPICION.id))
-            assert (asyncio.get_running_loop().time() - began > 30.2) == waits
+        began = asyncio.get_running_loop().time()
+        assert await made.keeper(stepped).fence(FenceTarget(3, "3.a", SUSPICION.id))
+        assert (asyncio.get_running_loop().time() - began > 30.2) == waits
         await made.look()
         assert power_off_attestation_of(made.view.authority.members[3].record) is not None

@@ -47,7 +47,7 @@ class KeyExchange:
 
     def _derive(self, peer_key: str, direction: str) -> bytes:
         shared = self._private.exchange(X25519PublicKey.from_public_bytes(bytes.fromhex(peer_key)))
-        return HKDF(SHA256(), KEY_BYTES, None, f"quorate replicated disk {direction}".encode()).derive(shared)
+        return HKDF(SHA256(), KEY_BYTES, None, f"quorate/replicated-disk {direction}".encode()).derive(shared)
 
 
 class Encryption:
