@@ -22,6 +22,7 @@ TIME_WORDS: Final = re.compile(r"^When |^The (time (when|at which)|moment)|(Unix
 NOT_TIMES: Final = {
     *("ConfigurationDiff.since", "ConfigurationDiff.until"),  # revisions
     "LogFile.size_bytes",  # a position in a log
+    "OperationList.ended",  # a list of operations
     *("GroupSetRequest.startup_setting", "GroupSetView.startup_setting"),  # a condition
 }
 CHOICE_NAME: Final = re.compile(

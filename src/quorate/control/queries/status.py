@@ -438,8 +438,9 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
 def _repair_steps(view: ClusterView, key: str) -> str:
     group = view.groups.get(strip_instance_suffix(key.removeprefix(keys.ASSIGNMENT)))
     if key.startswith(keys.ASSIGNMENT) and group is not None:
-        verb = "start" if should_group_be_online(view.intent(group.record.id)) else "stop"
-        return f"restore it from the reports of the nodes: quorate group {verb} {shlex.quote(group.record.name)}"
+        name, is_online = shlex.quote(group.record.name), should_group_be_online(view.intent(group.record.id))
+        command = f"quorate group start {name}" if is_online else f"quorate group stop {name}"
+        return f"restore it from the reports of the nodes: {command}"
     for name in (known.record.name for node, known in view.nodes.items() if keys.member_key(node) == key):
         return f"power {name} off, run quorate node confirm-off {shlex.quote(name)}, and start it again"
     return "restore a backup: quorate cluster restore FILE"

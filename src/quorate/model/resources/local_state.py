@@ -8,9 +8,9 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.resources.redis_servers import REDIS_AGENT
 from quorate.model.resources.units import unit_name_of_type
 
+REDIS_AGENT: Final = "ocf:heartbeat:redis"
 MAX_STATE_PATHS: Final = 50
 """The number of paths that are stored for one resource. One is enough to keep its group on the node."""
 MIN_FILES_FOR_DIRECTORY: Final = 2

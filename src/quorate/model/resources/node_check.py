@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import Value, field, set_frozen_field
+from quorate.model.formats import WholeUnixTime
 from quorate.model.resources.local_state import StatePath
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.stored_names import with_current_names, with_stored_names
@@ -62,7 +63,7 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     """In a readiness check: the path of a program or file that should be the same on all possible owners."""
     version: str = ""
     """In a readiness check: if set, `file` is only a name, such as `the image shop:1.4`, and this text is compared."""
-    version_s: int = 0
+    version_s: WholeUnixTime = 0
     """The Unix time at which `version` was made."""
     peer: str = ""
     """In a readiness check: the node that a failure counts against, if it is another one."""

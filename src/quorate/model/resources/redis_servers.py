@@ -4,10 +4,10 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
+from quorate.model.resources.local_state import REDIS_AGENT
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.units import unit_name_of_type
 
-REDIS_AGENT: Final = "ocf:heartbeat:redis"
 REDIS_AGENTS: Final = frozenset({REDIS_AGENT, "ocf-replicated:heartbeat:redis"})
 REDIS_PROGRAMS: Final = frozenset({"keydb-server", "redis-server", "valkey-server"})
 REDIS_PORT: Final = 6379

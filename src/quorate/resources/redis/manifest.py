@@ -100,6 +100,7 @@ class Settings(msgspec.Struct, frozen=True):
     """The type-specific properties of a Redis resource, as typed values."""
 
     data_directory: str
+    allow_plaintext: bool
     take_over: bool
     port: int
     replication_port: int

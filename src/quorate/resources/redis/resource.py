@@ -191,6 +191,7 @@ class Redis(ReplicatedType):
             self._connected_s = unfrozen_time_s()
         try:
             await server.renew_credentials()
+            server.settings = replace(server.settings, allow_plaintext=self.read_settings(Settings).allow_plaintext)
             await server.apply_plain_port()
         except (CommandFailed, ResourceProblem) as problem:
             self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"

@@ -257,7 +257,7 @@ class Server(ControlledServer):
 
     async def _wanted_plain_port(self) -> int:
         """A certificate that has expired still closes the port: clients must not fall back to plaintext."""
-        is_open = self._context.properties.get("allow_plaintext") or not await self._context.secret("tls_certificate")
+        is_open = self.settings.allow_plaintext or not await self._context.secret("tls_certificate")
         return self.settings.port if is_open else 0
 
     async def apply_plain_port(self) -> None:

@@ -81,7 +81,7 @@ class Encryption:
                     for one in (outbound, inbound):
                         (one.release if peer.public_key == "" else one.require)(port, is_outbound=one is outbound)
                 is_current = self._installed == (own, self.public_key, peer)
-                if peer.public_key and not (is_current and inbound.exists() and outbound.exists()):
+                if peer.public_key and not (is_current and inbound.is_installed() and outbound.is_installed()):
                     self._installed = None
                     outbound.delete()
                     inbound.delete()

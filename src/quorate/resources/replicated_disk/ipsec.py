@@ -39,7 +39,7 @@ class SecurityAssociation(LocalValue):
     spi: int
     """Also the request id, by which the policies name this association."""
 
-    def exists(self) -> bool:
+    def is_installed(self) -> bool:
         """Return True if the kernel has a key for this direction."""
         return _request(_GET_SA, self._id, tolerates=errno.ESRCH) is not None
 

@@ -394,7 +394,7 @@ def drbd_version_error(text: str) -> str:
     return (
         f"this node has DRBD {found[1] if found else 'of an unknown version'}, and only 8.4 was tried. DRBD 9 has "
         "other commands, and other rules for a lost peer. Boot a kernel that has DRBD 8.4, such as that of Debian 12 "
-        "or 13, and remove any other DRBD module (drbd-dkms, kmod-drbd). `modinfo drbd` shows the version"
+        "or 13, and uninstall any other DRBD module (drbd-dkms, kmod-drbd). `modinfo drbd` shows the version"
     )
 
 

@@ -200,7 +200,8 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
     has_watchdog = group.properties.get("required_proof") == "watchdog" and not any(
         one.code == "watchdog_missing" for one in lacks_proof
     )
-    drill = f"quorate drill {'isolate' if has_watchdog else 'kill'} {owner or 'NODE'} --wait"
+    node = owner or "NODE"
+    drill = f"quorate drill isolate {node} --wait" if has_watchdog else f"quorate drill kill {node} --wait"
     return echo(f"next: when quorate status shows no problems, test a failover: {drill}")
 
 

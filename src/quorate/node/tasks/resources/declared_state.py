@@ -11,13 +11,13 @@ from typing import Final
 from quorate.adapters import systemd
 from quorate.model.resources.local_state import (
     DATA_PARAMETER_BY_AGENT,
+    REDIS_AGENT,
     StatePath,
     is_in_transient_directory,
     is_transient,
     is_within,
 )
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.redis_servers import REDIS_AGENT
 from quorate.model.resources.units import unit_name_of_type
 from quorate.resources import container_volumes, domain_definition
 from quorate.resources.redis.foreign_configuration import agent_directives
