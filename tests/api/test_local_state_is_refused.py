@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 
 import pytest
@@ -83,16 +82,13 @@ def test_revert_does_not_bring_such_a_service_back(line, nodes, tmp_path):
 @pytest.mark.slow
 def test_add_reports_data_that_only_the_start_shows_also_as_json(nodes):
     world = nodes.line.world
+    report = world.report_desired_states
 
-    async def run_it():
-        async with asyncio.timeout(60):
-            while not (found := [one.record for one in world.view.resources.values() if one.record.name == "server"]):  # noqa: ASYNC110
-                await asyncio.sleep(0.01)
-        await world.assign("mail", 1)
-        await world.put((keys.LOCAL_STATE + found[0].id, LocalState(node=1, paths=(StatePath(path=DISK),))))
-        await world.report_states("mail", {"server": "online"})
+    async def find_state_and_report(group):
+        (own,) = world.view.resources_of[world.group_id(group)]
+        await world.put((keys.LOCAL_STATE + own, LocalState(node=1, paths=(StatePath(path=DISK),))))
+        await report(group)
 
-    owner = asyncio.run_coroutine_threadsafe(run_it(), nodes.line.loop)
+    world.report_desired_states = find_state_and_report
     shown = json.loads(nodes.line.run("add", "mail", "--program", "/bin/sleep 9", "user=root", "--json", status=1))
-    owner.result()
     assert (shown["outcome"], [one["code"] for one in shown["problems"]]) == ("failed", ["group_has_local_state"])
