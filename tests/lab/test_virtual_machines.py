@@ -109,7 +109,7 @@ def lab() -> Iterator[Lab]:
 
 def test_virtual_machine_moves_to_another_node_without_a_restart(lab: Lab) -> None:
     until("the guest runs", lambda: "B." in output_of_guest(lab, 1), TIMEOUT_S)
-    with captured(lab, 2) as packets:
+    with captured(lab, "node2") as packets:
         quorate_output(lab, 1, "group", "move", "guests", "--to", "node2", "--wait")
     until("the guest runs on node2", lambda: "." in output_of_guest(lab, 2), TIMEOUT_S)
     assert "B" not in output_of_guest(lab, 2)
@@ -133,7 +133,7 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
     """Somebody moves the machine by hand, so the cluster starts it again. Later, the group moves to the same node."""
     old = ("--live", "--key", "quorate", "--set", '<moved assignment="1"/>')
     run(lab, 2, "virsh", "metadata", "guest", *VIRSH_METADATA_OPTIONS, *old)
-    with captured(lab, 2) as packets:
+    with captured(lab, "node2") as packets:
         run(lab, 2, "virsh", "migrate", "--live", "--suspend", "--unsafe", "guest", "qemu+ssh://node1/system")
     assert SECRET in b"".join(packets), "virsh alone sends the memory beside ssh"
     until("the guest runs again on node2", lambda: "B." in output_of_guest(lab, 2), TIMEOUT_S)

@@ -19,10 +19,11 @@ print(*found)
 
 
 @contextlib.contextmanager
-def captured(lab, machine) -> Iterator[list[bytes]]:
+def captured(lab, name) -> Iterator[list[bytes]]:
     """Yield a list that gets the IPv4 packets when the block ends."""
     packets = list[bytes]()
-    command = lab.backend.network_command(lab.machine(machine), (sys.executable, "-I", "-c", _CAPTURE))
+    (machine,) = (one for one in lab.plan.machines if one.name == name)  # `lab.machine` hides the switch
+    command = lab.backend.network_command(machine, (sys.executable, "-I", "-c", _CAPTURE))
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as capture:
         assert capture.stdout.readline() == "\n"
         try:

@@ -17,6 +17,8 @@ PROTECT_STATE_FILE = "file=$(readlink /run/quorate/drbd/minor-0/note); mount --b
 @pytest.fixture(scope="module")
 def disk() -> Iterator[WrittenDisk]:
     with written_disk() as made:
+        # After a cold start, the group would wait two minutes for its last owner, whatever the replicas say.
+        made.machines.quorate("cluster", "set", "cluster_group_wait_delay_s=0")
         yield made
 
 
