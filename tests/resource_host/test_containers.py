@@ -307,7 +307,7 @@ def test_next_owner_runs_the_same_image_although_the_tag_has_moved(host: HostUnd
             podman(builder, "push", *options, IMAGE, image)
 
     def is_greeting(report: object) -> bool:
-        return isinstance(report, LogRecord) and report.text.endswith(" in box")
+        return isinstance(report, LogRecord) and report.text.endswith(" in r")
 
     def runs_version(token: int) -> str:
         service.seen.clear()
