@@ -113,3 +113,15 @@ def test_new_coordinator_whose_clock_is_ahead_keeps_the_pause_between_failovers(
     assert coordinator.assign({"g"})[0] is None
     wall_s[0] += 600
     assert coordinator.assign({"g"})[0] is not None
+
+
+def test_group_that_waits_only_for_a_time_is_decided_again_without_any_change() -> None:
+    cluster, clock = formed(), [1001.0]
+    cluster.group("g", online=True)
+    cluster.resource("r")
+    cluster.assigned(2, cause="moved", returns_to=1)
+    cluster.status(changed_at_s=1000.0)
+    coordinator = Coordinator(1, cluster.view, lambda: clock[0])
+    assert (coordinator.assign({"g"})[0], coordinator.next_check_s) == (None, 1002.0)
+    clock[0] = 1002.0
+    assert [one.assignment.returns_to for one in coordinator.assign(set())[1]] == [0]

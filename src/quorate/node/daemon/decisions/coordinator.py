@@ -113,7 +113,7 @@ class Coordinator:
         return CommitRequest(purposes.AssignGroups(), guards, writes), decided, again
 
     def _update_waiting(self, group: str, group_result: DecisionResult) -> None:
-        if group_result.waits:
+        if group_result.waits or group_result.next_check_s is not None:
             self._waiting[group] = group_result.next_check_s
         else:
             self._waiting.pop(group, None)
