@@ -92,3 +92,17 @@ def test_add_reports_data_that_only_the_start_shows_also_as_json(nodes):
     world.report_desired_states = find_state_and_report
     shown = json.loads(nodes.line.run("add", "mail", "--program", "/bin/sleep 9", "user=root", "--json", status=1))
     assert (shown["outcome"], [one["code"] for one in shown["problems"]]) == ("failed", ["group_has_local_state"])
+
+
+def test_refused_move_names_the_ways_out_and_the_way_back_to_the_data(nodes):
+    world, run = nodes.line.world, nodes.line.run
+    added = run("add", "mail", "--program", "/bin/sleep 9", "user=root", "--possible-owner", "node1")
+    assert "test a failover" not in added
+    (own,) = world.view.resources_of[world.group_id("mail")]
+    nodes.line.do(world.put((keys.LOCAL_STATE + own, LocalState(node=1, paths=(StatePath(path=DISK),)))))
+    run("group", "stop", "mail", "--wait")
+    run("resource", "set", "mail/server", "--possible-owner", "node2")
+    for target in ((), ("--to", "node2")):
+        refusal = " ".join(run("group", "move", "mail", *target, status=2).split())
+        assert "make node1 a possible owner again" in refusal
+        assert "put the data on a shared or replicated disk" in refusal

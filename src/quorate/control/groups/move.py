@@ -16,6 +16,7 @@ from quorate.control.groups.readiness import unready_target, unready_target_erro
 from quorate.control.groups.writes import change_group_intent
 from quorate.control.rules.requirements import group_locked_problems
 from quorate.core.explain.commits import missing_standbys_after_move
+from quorate.core.explain.local_state import group_state_problems
 from quorate.core.explain.remedies import steps_to_make_nodes_eligible
 from quorate.core.failover.failed_check import blocking_failed_check
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
@@ -69,6 +70,8 @@ def move_group(
                 problems.append(error("nowhere_to_go", where="group", group=spec.name, reasons=reasons, steps=steps))
             else:
                 problems.append(error("nowhere_to_go_yet", where="group", group=spec.name, reasons=reasons))
+    advises_to_wait = any(one.code in {"node_cannot_own", "nowhere_to_go_yet"} for one in problems)
+    problems += group_state_problems(view, spec) if advises_to_wait else ()  # these name the ways out
     to = target.node if target is not None else 0
     if not problems and not request.force and (why := unready_target(view, spec, to, change_context.at_s)) is not None:
         command = ("group", "move", spec.name, *(("--to", target.name) if target is not None else ()))

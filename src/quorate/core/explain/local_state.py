@@ -34,14 +34,16 @@ def refusal(view: ClusterView, spec: ResourceSpec, paths: tuple[StatePath, ...])
 
 
 def _problem(view: ClusterView, group: GroupSpec, found: StrandedState) -> Problem:
+    node, is_excluded = node_name(view, found.node), found.node in view.nodes.keys() - possible_owners(view, group.id)
     return error(
         "group_has_local_state",
         where=f"group.{group.name}",
         group=group.name,
-        node=node_name(view, found.node),
+        node=node,
         resource=view.full_name(found.resource),
         paths=describe_paths(found.paths),
         setting=_disposable_setting(found.resource, found.paths),
+        steps=f"make {node} a possible owner again, and start the group there; or " if is_excluded else "",
     )
 
 

@@ -38,7 +38,8 @@ PROBLEMS: Final[Messages] = {
         "group {group} can run only on {node!n}: resource {resource} keeps data in {paths}, which no other node has",
         cause="The data are on the own disk of this node. On another node, the service would start with other data, so "
         "the group does not move or fail over.",
-        remedy=f"{_WAYS_OUT}: quorate resource set {{resource!q}} {{setting:disposable_paths=PATHS}}",
+        remedy=f"{{steps:[if that node is no possible owner, make it one again; ]}}{_WAYS_OUT}: quorate resource set "
+        "{resource!q} {setting:disposable_paths=PATHS}",
     ),
     "local_state_refused": Message(
         "resource {resource} would keep data in {paths} on its node's own disk, and a failover would leave them behind",

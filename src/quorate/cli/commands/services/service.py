@@ -197,6 +197,8 @@ def _print_next_steps(session: Session, name: str, front: str, address: str, *, 
     if not is_started:
         starts = (f"quorate group start {quote(one)} --wait" for one in dict.fromkeys((name, front)))
         return echo(f"next: {'; '.join(starts)}")
+    if any(len(one.possible_owners) == 1 for one in group.resources):
+        return None  # there is no failover to test
     has_watchdog = group.properties.get("required_proof") == "watchdog" and not any(
         one.code == "watchdog_missing" for one in lacks_proof
     )
