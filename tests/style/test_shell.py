@@ -19,6 +19,7 @@ STARTS_SHELL: Final = re.compile(r'"(?:/usr)?(?:/bin/)?(?:ba|da)?sh",\s*"-\w*c\w
 SHELL_CODE: Final = re.compile(rf'^{SHEBANG}|"\$[\w@{{(]|\|\| exit|; done\b|; fi\b|>\s?/dev/null|2>&1')
 ALLOWED: Final = {
     "src/quorate/runtime/shell_scripts.py": (2, "runs the files"),
+    "src/quorate/cli/failures.py": (1, "is advice, which the user types"),
     "src/quorate/adapters/process/init_process.py": (1, "is Perl"),
     "src/quorate/adapters/process/guard_process.py": (1, "is Perl"),
     "src/quorate/importers/keepalived_checks.py": (1, "passes on a command of the user"),

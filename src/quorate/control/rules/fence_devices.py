@@ -12,7 +12,7 @@ from quorate.core.fencing.targets import proven_levels
 from quorate.core.membership.keep_running import relies_on_fencing
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.cluster.fence_agents import POWER_AGENTS
+from quorate.model.cluster.fence_agents import POWER_AGENTS, unsafe_setting
 from quorate.model.cluster.fencing import (
     RESERVED_AGENT_PARAMETERS,
     FenceDevice,
@@ -29,8 +29,8 @@ _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
 def _validate(plan: Plan, device: FenceDevice) -> Iterator[Problem]:
     if not is_fence_agent_name(device.agent):
         yield error("fence_agent_form", where="properties.agent", agent=quote_name(device.agent))
-    elif device.unsafe_setting and not (plan.restores or _was_unsafe(plan, device)):
-        yield error("fence_agent_no_proof", where="properties.agent", agent=device.unsafe_setting)
+    elif unsafe_setting(device) and not (plan.restores or _was_unsafe(plan, device)):
+        yield error("fence_agent_no_proof", where="properties.agent", agent=unsafe_setting(device))
     if not device.plugs:
         yield error("fence_without_nodes", where="plugs")
     for node, plug in device.plugs.items():
@@ -45,7 +45,7 @@ def _validate(plan: Plan, device: FenceDevice) -> Iterator[Problem]:
 def _was_unsafe(plan: Plan, device: FenceDevice) -> bool:
     """Return True if an earlier release has stored the device so. It counts for nothing, but must block no change."""
     known = plan.view.fence_devices.get(device.name.casefold())
-    return known is not None and known.record.unsafe_setting == device.unsafe_setting
+    return known is not None and unsafe_setting(known.record) == unsafe_setting(device)
 
 
 def _change(plan: Plan, before: FenceDevice | None, after: FenceDevice) -> Iterator[Problem]:
@@ -55,8 +55,8 @@ def _change(plan: Plan, before: FenceDevice | None, after: FenceDevice) -> Itera
 
 def uncounted_device_warnings(view: ClusterView, device: FenceDevice, where: str) -> Iterator[Problem]:
     """Warn if the device's agent is no proof, or not yet."""
-    if device.unsafe_setting:
-        yield warning("fence_device_unsafe", where=where, device=device.name, agent=device.unsafe_setting)
+    if unsafe_setting(device):
+        yield warning("fence_device_unsafe", where=where, device=device.name, agent=unsafe_setting(device))
     elif device.agent not in POWER_AGENTS and not relies_on_fencing(view):  # else every agent needs the test
         nodes = sorted(view.nodes.keys() & map(int, device.plugs))
         if names := [node_name(view, n) for n in nodes if not any(device in one for one in proven_levels(view, n))]:

@@ -18,7 +18,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.emergency_checks import failed_checks
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.cluster.fence_agents import POWER_AGENTS
+from quorate.model.cluster.fence_agents import POWER_AGENTS, unsafe_setting
 from quorate.model.cluster.fencing import (
     POWER_OFF_TEST_TIMEOUT_S,
     FenceAttempt,
@@ -98,7 +98,7 @@ def configured_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
     that has called the running node off is left out, too: it would succeed without switching anything.
     """
     able = [known.record for _, known in sorted(view.fence_devices.items()) if str(node) in known.record.plugs]
-    disabled = {device.level for device in untested_devices(view, node)} | {d.level for d in able if d.unsafe_setting}
+    disabled = {device.level for device in untested_devices(view, node)} | {d.level for d in able if unsafe_setting(d)}
     wrong = {one.subject.name for _, one in failed_checks(view) if one.subject.node == node and one.says_off}
     numbers = sorted({device.level for device in able if device.name.casefold() not in wrong} - disabled)
     return tuple(

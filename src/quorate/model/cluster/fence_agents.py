@@ -10,6 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from quorate.model.cluster.fencing import FenceDevice
+
 
 def _agents(names: str) -> frozenset[str]:
     return frozenset(f"fence_{name}" for name in names.split())
@@ -57,3 +59,11 @@ def unsafe_parameter(agent: str, names: Iterable[str]) -> str:
     Its value does not matter: the agents only check whether it is present.
     """
     return next((name for name in names if name.replace("-", "_") == _UNSAFE_PARAMETERS.get(agent)), "")
+
+
+def unsafe_setting(device: FenceDevice) -> str:
+    """Return the agent, with its parameter if that is to blame, if it can succeed while the node runs. Else empty."""
+    if device.agent in PACEMAKER_ONLY_AGENTS | AGENTS_WITHOUT_POWER_OFF:
+        return device.agent
+    name = unsafe_parameter(device.agent, (*device.parameters, *device.secrets))
+    return name and f"{device.agent} with {name}"

@@ -9,7 +9,6 @@ import re
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.cluster.fence_agents import AGENTS_WITHOUT_POWER_OFF, PACEMAKER_ONLY_AGENTS, unsafe_parameter
 from quorate.model.security.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
@@ -63,14 +62,6 @@ class FenceDevice(Value, frozen=True, kw_only=True):
     timeout_s: int = DEFAULT_CALL_TIMEOUT_S
     """Timeout for one call of the fence agent. A slower agent is killed, and the call counts as failed. To switch the
     power, the default grows to what the agent allows itself."""
-
-    @property
-    def unsafe_setting(self) -> str:
-        """The agent, with its parameter if that is to blame, if it can succeed while the node runs. Else empty."""
-        if self.agent in PACEMAKER_ONLY_AGENTS | AGENTS_WITHOUT_POWER_OFF:
-            return self.agent
-        name = unsafe_parameter(self.agent, (*self.parameters, *self.secrets))
-        return name and f"{self.agent} with {name}"
 
 
 class FenceAttempt(Value, frozen=True, kw_only=True):
